@@ -30,6 +30,7 @@ NOT_RUN: Final = {
     "pip install . ": "compiles for minutes, as `make dev` does before all tests",
     'pip install "$(ls dist/': "needs the wheels of `make wheels`, which take minutes; `make wheel-test` installs them",
     "python3 -m venv /opt/etcdkit": "needs such a wheel, too",
+    "make wheels wheel-test ": "takes minutes for each version of Python",
     "systemctl daemon-reload": "needs systemd; tests/clients/test_service.py starts what the unit starts",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
     "$ etcdctl check perf": "loads a cluster for a minute; tests/compat/test_check_real.py interrupts it",

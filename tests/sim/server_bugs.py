@@ -24,7 +24,7 @@ from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
-from etcdkit.state.mvcc.restore import read as read_history
+from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.bolt.import_bolt import build_version
 from tests.sim.planting import Bug, Patch, usual
 
@@ -198,15 +198,18 @@ right_export = SnapshotSender._export
 
 async def switch_before_log(self: SnapshotInstaller, write: Write, snapshot: Snapshot) -> None:
     """The new database replaces the old one before the WAL has the snapshot."""
+
+    def restore(history: Restored | None) -> None:
+        self._state.restore(self._backend, snapshot, history)
+        self._creator.restored(snapshot.index)
+        self._on_restored()
+
     path = Path(self._snapshotter.db_file_path(snapshot.index))
-    job = self._backend.start_install(path, build_version, read_history)
+    job = self._backend.start_install(path, build_version, read_store, restore)
     await wait_job(self._backend, job.is_built)
     job.switch()
     await wait_job(self._backend, job.poll)
     await self._disk.run(self._make_durable(write, snapshot))
-    self._state.restore(self._backend, snapshot, job.content)
-    self._creator.restored(snapshot.index)
-    self._on_restored()
 
 
 def restore_without(part: str) -> Callable[..., None]:

@@ -56,9 +56,10 @@ class VirtualExport:
 class VirtualInstall:
     """Replaces the database by a received file, once `switch` allows it."""
 
-    content: Any = None  # the store reads the new content itself
-
-    def __init__(self, backend: VirtualBackend, tables: Tables | None, seconds: float) -> None:
+    def __init__(
+        self, backend: VirtualBackend, tables: Tables | None, seconds: float, on_replaced: Callable[[Any], None]
+    ) -> None:
+        self._on_replaced = on_replaced
         self._backend = backend
         self._tables = tables
         self._built_at = backend.now + seconds
@@ -86,6 +87,7 @@ class VirtualInstall:
             return False
         assert self._tables is not None
         self._backend.replace(Database([table.copy() for table in self._tables]))
+        self._on_replaced(None)  # the store reads the new content itself
         self._is_over = True
         return True
 
@@ -103,8 +105,11 @@ class JobBackend(VirtualBackend):
         self.add_job(job)
         return job
 
-    def start_install(self, path: Path, build: object, read: object) -> VirtualInstall:
+    def start_install(
+        self, path: Path, build: object, read: object, on_replaced: Callable[[Any], None]
+    ) -> VirtualInstall:
         """`build` and `read` are for files in bbolt's format."""
-        job = VirtualInstall(self, self._disk.received.get(int(path.name.split(".")[0])), self._commit_seconds)
+        tables = self._disk.received.get(int(path.name.split(".")[0]))
+        job = VirtualInstall(self, tables, self._commit_seconds, on_replaced)
         self.add_job(job)
         return job

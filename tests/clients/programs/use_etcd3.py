@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import io
+import os
 import sys
 from typing import Any
 
@@ -170,3 +171,5 @@ def main() -> None:
 
 if __name__ == "__main__":
     main()
+    sys.stdout.flush()
+    os._exit(0)  # The package's thread for watches may still run, and then Python cannot end in order.

@@ -51,12 +51,14 @@ def test_a_received_database_replaces_the_content_once_it_may() -> None:
     source.end_entry(7, 2)
     disk.received[7] = source.database.copy_tables()
     backend = make_backend(disk)
-    job = backend.start_install(FILE, None, None)
+    replaced: list[int] = []
+    job = backend.start_install(FILE, None, None, lambda content: replaced.append(backend.consistent_index))
     backend.poll(0.6)
     assert job.is_built() and backend.consistent_index == 0
 
     job.switch()
     backend.poll(0.7)
+    assert replaced == [7]
     assert job.poll() and backend.get(buckets.KEY, b"new") == b"1" and backend.consistent_index == 7
     assert disk.database is backend.database
     # The file stays as it was: a restart may need it again.
@@ -66,4 +68,4 @@ def test_a_received_database_replaces_the_content_once_it_may() -> None:
 
 def test_an_installation_without_its_file_fails() -> None:
     with pytest.raises(JobError, match="gone"):
-        make_backend(Disk()).start_install(FILE, None, None).is_built()
+        make_backend(Disk()).start_install(FILE, None, None, print).is_built()

@@ -25,7 +25,7 @@ from etcdkit.server.consensus.effects import Write
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.state.apply.state_machine import StateMachine
-from etcdkit.state.mvcc.restore import read as read_history
+from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
@@ -78,8 +78,15 @@ class SnapshotInstaller:
             "incoming-leader-snapshot-term": snapshot.term,
         }
         log_info(self._log, "applying snapshot", **fields)
+
+        def restore(history: Restored | None) -> None:
+            # All in one step with the store: a read in between would find other content than its index says.
+            self._state.restore(self._backend, snapshot, history)
+            self._creator.restored(snapshot.index)
+            self._on_restored()
+
         path = Path(self._snapshotter.db_file_path(snapshot.index))
-        job = self._backend.start_install(path, build_version, read_history)
+        job = self._backend.start_install(path, build_version, read_store, restore)
         try:
             await wait_job(self._backend, job.is_built)
             await self._disk.run(self._make_durable(write, snapshot))
@@ -88,9 +95,6 @@ class SnapshotInstaller:
         except BaseException:
             job.cancel()
             raise
-        self._state.restore(self._backend, snapshot, job.content)
-        self._creator.restored(snapshot.index)
-        self._on_restored()
         log_info(self._log, "applied snapshot", **fields)
 
     def _make_durable(self, write: Write, snapshot: Snapshot) -> Callable[[], None]:

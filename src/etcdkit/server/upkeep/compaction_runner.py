@@ -13,7 +13,7 @@ from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.state.mvcc.store import Store
 
-# The pause after a slice that only read the index: other requests get half of the time.
+# The pause after a slice that deleted nothing: other requests get half of the time.
 WALK_PAUSE_SECONDS: Final = 0.001
 
 

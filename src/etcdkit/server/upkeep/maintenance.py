@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from pathlib import Path
 from typing import Final
 
@@ -120,17 +120,19 @@ class Maintenance:
 
     async def hash_kv(self, revision: int) -> KvHash:
         """Return the hash of the key history up to `revision`; 0 means the current one. Raise EtcdError."""
-        started = self._loop.time()
         async with self._hash_slots:
-            steps = self._store.hash_steps(revision)
-            while True:
-                try:
-                    next(steps)
-                except StopIteration as done:
-                    self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
-                    result: KvHash = done.value
-                    return result
-                await asyncio.sleep(0)
+            started = self._loop.time()
+            with closing(self._store.hash_steps(revision)) as steps:
+                while True:
+                    try:
+                        next(steps)
+                    except StopIteration as done:
+                        self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
+                        result: KvHash = done.value
+                        return result
+                    except JobError as error:
+                        raise EtcdError(str(error)) from error
+                    await asyncio.sleep(0)
 
     async def defragment(self) -> None:
         """Give free pages back to the file system. Other requests are served meanwhile."""

@@ -1,8 +1,8 @@
 """Compaction: removes old revisions from the index and the backend, in slices.
 
     compact(R)  -> scheduledCompactRev = R in the bucket `meta`, in one transaction with the entry that requests it
-    walk        -> key by key, takes the records up to R out of the index, all but the one in force
-    remove      -> deletes the others from the backend, the oldest first
+    walk        -> key by key, takes the records up to R out of the index, except the newest one
+    remove      -> deletes them from the backend, the oldest first
     at the end  -> finishedCompactRev = R
 
 Rules
@@ -61,7 +61,7 @@ class Compaction:
         self._revision = -1
         self._bound = b""
         self._next_key = b""  # The walk continues here. Invariant: all keys below it are done.
-        # The records that the index has no more, but the backend still has; their group's number is the dict's key.
+        # Records that are no longer in the index, but still in the backend, by the number of their group.
         self._removed: defaultdict[int, bytearray] = defaultdict(bytearray)
         self._groups: list[int] = []  # a heap of the groups' numbers, once the walk is over
         self.is_running = False

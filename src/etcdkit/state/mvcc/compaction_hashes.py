@@ -21,6 +21,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_history
+from etcdkit.storage.backend.jobs import JobError
 
 if TYPE_CHECKING:
     from etcdkit.state.mvcc.store import Store
@@ -57,6 +58,9 @@ class CompactionHashes:
             self._steps = hash_history(self._store, revision, previous, SLICE_RECORDS, lambda: True)
         try:
             next(self._steps)
+        except JobError:  # too many read transactions are open: this compaction has no hash, as after a restart
+            self._steps = None
+            self._due.popleft()
         except StopIteration as done:
             self._steps = None
             self._due.popleft()

@@ -52,7 +52,8 @@ def make_shards() -> list[Shard]:
 
 def shard_of(histories: list[Shard], key: bytes) -> Shard:
     """Return the part of the histories where a key belongs."""
-    return histories[hash(key) & (SHARDS - 1)]
+    # The lowest bits choose the place within a dict: with them, keys of one shard would collide there.
+    return histories[(hash(key) >> 32) & (SHARDS - 1)]
 
 
 class Index:

@@ -13,8 +13,8 @@ Upstream: mvcc/kvstore.go, restore.
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Final, Protocol
 
 from google.protobuf.message import DecodeError
 
@@ -24,19 +24,13 @@ from etcdkit.state.mvcc import key_history
 from etcdkit.state.mvcc.index import Index, Shard, make_shards, shard_of
 from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import key_of
+from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.schema.buckets import KEY, META, Bucket
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES, decode_revision, is_revision
 
-CHUNK_RECORDS: Final = 10_000
-
-
-class Source(Protocol):
-    """Where to read from: a backend, or a view of one store version on another thread."""
-
-    def get(self, bucket: Bucket, key: bytes, /) -> bytes | None: ...
-
-    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, /) -> list[tuple[bytes, bytes]]: ...
+Get = Callable[[Bucket, bytes], bytes | None]
+Records = Iterable[list[tuple[bytes, bytes]]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,20 +44,28 @@ class Restored:
     lease_of: dict[bytes, int]
 
 
-def read(source: Source) -> Restored:
-    """Read everything. Raise StorageError if the bucket has records that cannot be a history."""
+def read_store(reader: BackendReader) -> Restored:
+    """Read a whole store, also on another thread. Raise StorageError."""
+    return read(reader.get, reader.iterate_chunks(KEY, b"", None))
+
+
+def read(get: Get, records: Records) -> Restored:
+    """Read everything: `records` are those of the bucket `key`, in order.
+
+    Raise StorageError if they cannot be a history.
+    """
     index = Index()
     lease_of: dict[bytes, int] = {}
     was_collecting = gc.isenabled()
     # Millions of short-lived pairs: the collector would traverse them again and again for nothing.
     gc.disable()
     try:
-        newest = _read_records(source, index, lease_of)
+        newest = _read_records(records, index, lease_of)
     finally:
         if was_collecting:
             gc.enable()
-    scheduled = _read_revision(source, SCHEDULED_COMPACT_REVISION)
-    finished = _read_revision(source, FINISHED_COMPACT_REVISION)
+    scheduled = _read_revision(get, SCHEDULED_COMPACT_REVISION)
+    finished = _read_revision(get, FINISHED_COMPACT_REVISION)
     return Restored(
         index=index,
         current_revision=max(1, newest, scheduled, finished),
@@ -73,8 +75,8 @@ def read(source: Source) -> Restored:
     )
 
 
-def _read_revision(source: Source, name: bytes) -> int:
-    stored = source.get(META, name)
+def _read_revision(get: Get, name: bytes) -> int:
+    stored = get(META, name)
     if stored is None:
         return -1
     try:
@@ -83,17 +85,15 @@ def _read_revision(source: Source, name: bytes) -> int:
         raise StorageError(f"{name.decode()} in the bucket meta: {error}") from error
 
 
-def _read_records(source: Source, index: Index, lease_of: dict[bytes, int]) -> int:
+def _read_records(records: Records, index: Index, lease_of: dict[bytes, int]) -> int:
     """Fill the index; return the newest main revision."""
     histories = make_shards()
-    first = b""
     newest = 0
-    while items := source.scan(KEY, first, None, CHUNK_RECORDS):
+    for items in records:
         for record, stored in items:
             _take(histories, lease_of, record, stored)
-        last = items[-1][0]
-        newest = main_of(last)
-        first = last + b"\0"
+        if items:
+            newest = main_of(items[-1][0])
     index.load(histories)
     return newest
 

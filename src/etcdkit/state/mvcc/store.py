@@ -21,6 +21,7 @@ Upstream: mvcc/kvstore.go, mvcc/kvstore_txn.go, etcdserver/apply.go.
 from __future__ import annotations
 
 from collections.abc import Generator
+from contextlib import closing
 from typing import Final
 
 from etcdkit.base.errors import Compacted, FutureRev, KeyNotFound, LeaseNotFound
@@ -231,7 +232,8 @@ class Store:
     def restore(self, restored: restore.Restored | None = None) -> None:
         """Load revisions, index and lease attachments from the backend. `restored`: they are read already."""
         if restored is None:
-            restored = restore.read(self.backend)
+            with closing(self.backend.open_view()) as view:
+                restored = restore.read(self.backend.get, view.iterate(KEY))
         self.index = restored.index
         self.current_revision = restored.current_revision
         self.compact_revision = restored.compact_revision

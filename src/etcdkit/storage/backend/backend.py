@@ -365,15 +365,19 @@ class Backend:
         return job
 
     def start_install(
-        self, path: Path, build: Callable[[StoreFolder, Path], Path], read: Callable[[BackendReader], Any]
+        self,
+        path: Path,
+        build: Callable[[StoreFolder, Path], Path],
+        read: Callable[[BackendReader], Any],
+        on_replaced: Callable[[Any], None],
     ) -> InstallJob:
         """Begin to replace the content of the store by that of the file at `path`, for example a received snapshot.
 
-        On the worker thread, `build` makes the new store version, and the result of `read` becomes the job's `content`.
+        On the worker thread, `build` makes the new store version. `on_replaced` gets the result of `read` at the moment
+        from which the backend has the new content.
         """
-        job = InstallJob(
-            self, self._store, self._worker, partial(build, self._store, path), read, map_size=self._map_size
-        )
+        make = partial(build, self._store, path)
+        job = InstallJob(self, self._store, self._worker, make, read, on_replaced, map_size=self._map_size)
         self._jobs.add(job)
         return job
 
@@ -383,7 +387,7 @@ class Backend:
         try:
             return BackendView(self._version, overlays)
         except StorageError as error:  # too many read transactions are open: the store itself is fine
-            raise JobError(f"hash: {error}") from error
+            raise JobError(f"view: {error}") from error
 
     def start_hash(self) -> HashJob:
         """Begin to hash what is readable now; the caller calls its `step`. Only at a boundary. Raise JobError."""

@@ -167,7 +167,7 @@ class ExportJob:
 
     def _succeed(self) -> None:
         self._stage = _OVER
-        self._end_child(kill=False)
+        self._end_child()
 
     def _last_words(self) -> str:
         assert self._child is not None and self._child.stderr is not None
@@ -177,16 +177,16 @@ class ExportJob:
     def _fail(self, text: str) -> None:
         self._error = JobError(text)
         self._stage = _OVER
-        self._end_child(kill=True)
+        self._end_child()
         self._host.release_commits(self)
         self.path.unlink(missing_ok=True)
 
-    def _end_child(self, *, kill: bool) -> None:
+    def _end_child(self) -> None:
+        """Kill the child, also when it is done: an orderly end of Python takes 0.1 s, and the loop would wait."""
         child = self._child
         if child is None:
             return
-        if kill:
-            child.kill()
+        child.kill()
         child.wait()
         for pipe in (child.stdout, child.stderr):
             if pipe is not None:

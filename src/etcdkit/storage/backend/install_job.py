@@ -6,7 +6,7 @@ Building takes long and changes nothing in use. What the caller needs from the n
 million keys) is also read on the worker thread, so that the loop continues. The pointer moves only after the caller
 calls switch(): the WAL must have recorded the snapshot first, because a store must not be ahead of its log. Until then
 commits are held back. The write buffer is dropped at the swap: the snapshot either holds its writes already or replaces
-them.
+them. `on_replaced` gets what was read in the same step, so that nobody reads the new content by the old index.
 
 After a crash before the pointer moves, the old content is still current and older than the snapshot in the WAL; the
 next start builds the new one again.
@@ -48,10 +48,12 @@ class InstallJob:
         worker: Worker,
         build: Callable[[], Path],
         read: Callable[[BackendReader], Any],
+        on_replaced: Callable[[Any], None],
         *,
         map_size: int,
     ) -> None:
-        self.content: Any = None  # the result of `read`, once the new content is built
+        self._content: Any = None  # the result of `read`, once the new content is built
+        self._on_replaced = on_replaced
         self._host = host
         self._store = store
         self._worker = worker
@@ -137,7 +139,7 @@ class InstallJob:
 
     def _finish_building(self) -> None:
         try:
-            self._new, self.content = self._worker.take_result()
+            self._new, self._content = self._worker.take_result()
         except StorageError as error:
             self._end(f"installation: {error}")
             return
@@ -153,6 +155,7 @@ class InstallJob:
             self._end(f"installation: {error}")
             raise
         self._host.replace_version(self._new)
+        self._on_replaced(self._content)
         self._end(None)
 
     def _check(self) -> None:

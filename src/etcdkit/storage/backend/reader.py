@@ -21,6 +21,9 @@ from etcdkit.storage.schema.buckets import Bucket
 
 # Items read from LMDB at a time: enough to share the cost of a call, few enough that unneeded ones do not matter.
 CHUNK_ITEMS: Final = 1000
+# A chunk ends early if its values have this size; then it is too large by less than PIECE_ITEMS values.
+CHUNK_BYTES: Final = 1024 * 1024
+PIECE_ITEMS: Final = 16
 
 Item = tuple[bytes, bytes]
 
@@ -87,7 +90,7 @@ class BackendReader:
             if not (cursor.set_range(start) if start else cursor.first()):
                 return
             items = cursor.iternext(True, True)
-            while chunk := list(islice(items, size)):
+            while chunk := _take_chunk(items, size):
                 if end is not None and chunk[-1][0] >= end:
                     del chunk[bisect_left(chunk, (end,)) :]
                     if chunk:
@@ -103,13 +106,26 @@ class BackendReader:
             elif not cursor.last():
                 return
             items = cursor.iterprev(True, True)
-            while chunk := list(islice(items, size)):
+            while chunk := _take_chunk(items, size):
                 if chunk[-1][0] < start:
                     chunk = [item for item in chunk if item[0] >= start]
                     if chunk:
                         yield chunk
                     return
                 yield chunk
+
+
+def _take_chunk(items: Iterator[Item], size: int) -> list[Item]:
+    """Return up to `size` of the next items, fewer if their values are large; none at the end."""
+    chunk: list[Item] = []
+    chunk_bytes = 0
+    while len(chunk) < size and chunk_bytes < CHUNK_BYTES:
+        piece = list(islice(items, min(PIECE_ITEMS, size - len(chunk))))
+        if not piece:
+            break
+        chunk += piece
+        chunk_bytes += sum([len(value) for _, value in piece])
+    return chunk
 
 
 def scan_merged(

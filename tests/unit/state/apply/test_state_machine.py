@@ -38,7 +38,7 @@ def make_leader(directory: Path) -> tuple[Path, Snapshot, int]:
 
 
 def install(backend: Backend, path: Path) -> None:
-    job = backend.start_install(path, build_version, lambda reader: None)
+    job = backend.start_install(path, build_version, lambda reader: None, lambda content: None)
     while not job.is_built():
         backend.poll(0.0)
     job.switch()

@@ -52,14 +52,19 @@ def poll_until(backend: Backend, is_done: Callable[[], bool]) -> None:
         backend.poll(0.0)
 
 
-def built(backend: Backend, snapshot: Path) -> InstallJob:
-    job = backend.start_install(snapshot, build_version, read_key)
+def ignore(content: bytes | None) -> None:
+    """What a caller does who needs nothing of the new content."""
+
+
+def built(backend: Backend, snapshot: Path, on_replaced: Callable[[bytes | None], None] = ignore) -> InstallJob:
+    job = backend.start_install(snapshot, build_version, read_key, on_replaced)
     poll_until(backend, job.is_built)
     return job
 
 
 def test_the_new_content_counts_when_it_is_switched_to_and_not_before(backend: Backend, snapshot: Path) -> None:
-    job = built(backend, snapshot)
+    seen: list[tuple[bytes | None, bytes | None]] = []
+    job = built(backend, snapshot, lambda content: seen.append((content, backend.get(AUTH, b"key"))))
     for _ in range(10):
         backend.poll(0.0)
     assert (backend.get(AUTH, b"key"), backend.consistent_index, job.poll()) == (b"old", 3, False)
@@ -67,7 +72,7 @@ def test_the_new_content_counts_when_it_is_switched_to_and_not_before(backend: B
     job.switch()
     poll_until(backend, job.poll)
 
-    assert job.content == b"new"
+    assert seen == [(b"new", b"new")]
     assert (backend.get(AUTH, b"key"), backend.consistent_index, backend.committed_index) == (b"new", 70, 70)
 
 
@@ -100,7 +105,7 @@ def test_an_end_before_the_switch_leaves_the_old_content(backend: Backend, snaps
 def test_a_file_that_is_none_fails_the_job_and_not_the_store(backend: Backend, tmp_path: Path) -> None:
     garbage = tmp_path / "garbage.db"
     garbage.write_bytes(b"no bbolt file" * 1000)
-    job = backend.start_install(garbage, build_version, read_key)
+    job = backend.start_install(garbage, build_version, read_key, ignore)
 
     with pytest.raises(JobError, match="installation"):
         poll_until(backend, job.is_built)
@@ -129,4 +134,4 @@ def test_an_unfinished_store_version_cannot_be_switched_to(backend: Backend, tmp
         raise StorageError("it takes its time")
 
     with pytest.raises(InvariantError):
-        backend.start_install(tmp_path / "snapshot", never, read_key).switch()
+        backend.start_install(tmp_path / "snapshot", never, read_key, ignore).switch()

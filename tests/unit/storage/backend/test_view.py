@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.reader import CHUNK_BYTES
 from etcdkit.storage.schema.buckets import KEY
 
 
@@ -30,4 +31,17 @@ def test_a_view_shows_what_was_there_when_it_was_opened(tmp_path: Path) -> None:
     assert backend.version.pins == 1
     view.close()
     assert backend.version.pins == 0
+    backend.close()
+
+
+def test_a_chunk_of_large_values_ends_early(tmp_path: Path) -> None:
+    backend = Backend.open(tmp_path)
+    for number in range(64):
+        backend.put(KEY, b"%02d" % number, bytes(CHUNK_BYTES // 16))
+    backend.end_entry(1, 1)
+    backend.flush()
+
+    view = backend.open_view()
+    assert [len(chunk) for chunk in view.iterate(KEY)] == [16, 16, 16, 16]
+    view.close()
     backend.close()
