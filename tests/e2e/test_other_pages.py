@@ -43,6 +43,8 @@ mount --bind . /var/lib
 echo nameserver 127.0.0.1 >resolv.conf; mount --bind resolv.conf /etc/resolv.conf
 stop() { { kill $(jobs -p); wait; } 2>/dev/null; true; }
 OTHER=http://10.1.0.1:2379
+# What was written last has its time in an archive only after some seconds, unless the command runs once.
+archive_last() { etcdctl put last value; etcdctl snapshot save --incremental /var/lib/etcd-archive; } >/dev/null
 other_member() {
   etcd --data-dir /var/lib/etcd --log-level error --listen-client-urls $OTHER --advertise-client-urls $OTHER &
   until etcdctl --endpoints $OTHER put key "$(printf %4000s)"; do sleep 0.1; done
@@ -82,7 +84,7 @@ UNTIL: Final = {
     " dashboard": "grep secret seen",
     " --every=": "etcdctl put key value; [ $(grep -c saved seen) -gt 1 ]",
 }
-INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(date -u +%FT%T.%3NZ)"}
+INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(archive_last; date -u +%FT%T.%3NZ)"}
 
 LOG_LINE: Final = re.compile(r'^(\{"level"|\d{4}-\d\d-\d\d[T ]).*\n', re.MULTILINE)
 # Times, sizes, revisions and ports.
