@@ -164,7 +164,7 @@ class PlainReply:
         self.is_open = False  # a response is in progress
         self.is_streamed = False  # its length is not known, nor when it ends
         self.on_gone: Callable[[], object] = _nothing  # called if the client disconnects before the end
-        self.on_finished: Callable[[], object] = _nothing  # called after each response
+        self.on_finished: Callable[[], object] | None = None  # called after each response
         self._write = write
 
     def open(self) -> None:
@@ -189,14 +189,12 @@ class PlainReply:
             self.is_streamed = True
             self._write(b"".join((_STATUS_LINES[status], fields, date_line(), b"Transfer-Encoding: chunked\r\n\r\n")))
 
-    def send_piece(self, piece: bytes, *, is_last: bool) -> None:
+    def end(self, piece: bytes) -> None:
+        """Send the body of a response that `start` has begun."""
         if self.is_open:
-            if not is_last:
-                self._write(_chunk(piece))
-                return
-            if piece is not _LastPiece.piece:
-                _LastPiece.piece, _LastPiece.chunks = piece, _chunk(piece) + b"0\r\n\r\n"
-            self._write(_LastPiece.chunks)
+            if piece is not _LAST.piece:
+                _LAST.piece, _LAST.chunks = piece, _chunk(piece) + b"0\r\n\r\n"
+            self._write(_LAST.chunks)
             self._finish()
 
     def lose(self) -> None:
@@ -207,7 +205,8 @@ class PlainReply:
 
     def _finish(self) -> None:
         self.is_open = False
-        self.on_finished()
+        if self.on_finished is not None:
+            self.on_finished()
 
 
 class PlainService(Protocol):
@@ -248,8 +247,12 @@ class PlainFront:
 class _LastPiece:
     """The last piece that ended a response, and its chunks: usually many clients wait for the same event."""
 
-    piece: ClassVar[bytes] = b""
-    chunks: ClassVar[bytes] = b"0\r\n\r\n"
+    def __init__(self) -> None:
+        self.piece = b""
+        self.chunks = b"0\r\n\r\n"
+
+
+_LAST: Final = _LastPiece()
 
 
 def _chunk(piece: bytes) -> bytes:
@@ -267,7 +270,7 @@ def date_line() -> bytes:
     """Return the Date header line."""
     now = int(time.time())
     if now != _Date.second:
-        # Imported here: a member that nobody asks by HTTP/1.1 needs none of its 15 modules.
+        # Imported here: a member without HTTP/1.1 clients needs none of its 15 modules.
         from email.utils import formatdate
 
         _Date.second, _Date.line = now, f"Date: {formatdate(now, usegmt=True)}\r\n".encode()
@@ -280,4 +283,4 @@ def http_date() -> bytes:
 
 
 def _nothing() -> None:
-    """The default of `on_gone` and `on_finished`."""
+    """The default of `on_gone`."""

@@ -83,12 +83,11 @@ def test_an_answer_of_unknown_length_comes_in_chunks() -> None:
     reply = PlainReply(written.append, is_secure=False)
     reply.open()
     reply.start(200, b"")
-    reply.send_piece(b"0123456789", is_last=False)
     assert reply.is_open
-    reply.send_piece(b"end", is_last=True)
+    reply.end(b"0123456789")
 
     assert written[0].endswith(b"\r\nTransfer-Encoding: chunked\r\n\r\n")
-    assert written[1:] == [b"a\r\n0123456789\r\n", b"3\r\nend\r\n0\r\n\r\n"]
+    assert written[1:] == [b"a\r\n0123456789\r\n0\r\n\r\n"]
     assert not reply.is_open
 
 
@@ -102,6 +101,6 @@ def test_nothing_is_written_to_a_client_that_is_gone() -> None:
     reply.lose()
     reply.send(200, b"", b"")
     reply.start(200, b"")
-    reply.send_piece(b"x", is_last=True)
+    reply.end(b"x")
 
     assert (written, gone) == ([], [True])

@@ -79,14 +79,23 @@ class PlainKeys:
         proposed.respond = send
 
     def _tell_events(self, reply: PlainReply, waiting: Waiting) -> None:
-        watcher = waiting.watcher
-
-        def tell() -> None:
-            body = waiting.take_body()
-            if body or watcher.is_over:
-                reply.send_piece(body, is_last=watcher.is_over)
-
+        client = _WaitingClient(reply, waiting)
         reply.on_gone = waiting.forget
         reply.start(waiting.head.status, self._fields + waiting.head.fields)
-        watcher.wake = tell
-        tell()  # events that happened before
+        waiting.watcher.wake = client.tell
+        client.tell()  # events that happened before
+
+
+class _WaitingClient:
+    """A client that waits for one event."""
+
+    def __init__(self, reply: PlainReply, waiting: Waiting) -> None:
+        self._reply = reply
+        self._waiting: Waiting | None = waiting
+
+    def tell(self) -> None:
+        """Send the event, if it is there."""
+        waiting = self._waiting
+        if waiting is not None and waiting.watcher.is_over:
+            self._waiting = None  # its watcher refers to this object: only the garbage collector would free them
+            self._reply.end(waiting.take_body())

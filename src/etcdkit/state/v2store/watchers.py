@@ -29,7 +29,17 @@ EVENTS_WAITING_MAX: Final = 100
 class Watcher:
     """One watch of a client. `start_index` is the store's index at its start."""
 
-    __slots__ = ("path", "is_recursive", "is_stream", "since_index", "start_index", "is_over", "wake", "_events")
+    __slots__ = (
+        "path",
+        "is_recursive",
+        "is_stream",
+        "since_index",
+        "start_index",
+        "is_over",
+        "is_woken",
+        "wake",
+        "_events",
+    )
 
     def __init__(self, path: str, *, is_recursive: bool, is_stream: bool, since_index: int, start_index: int) -> None:
         self.path = path
@@ -38,6 +48,7 @@ class Watcher:
         self.since_index = since_index
         self.start_index = start_index
         self.is_over = False  # no further events will come
+        self.is_woken = False  # the hub has it in its list of watchers to wake
         self.wake: Callable[[], None] = _is_not_heard  # called if there are events to take, or it is over
         self._events: list[Event] = []  # Invariant: at most EVENTS_WAITING_MAX.
 
@@ -61,7 +72,7 @@ class WatcherHub:
         self.count = 0
         self.asked_total = 0
         self._by_path: dict[str, dict[Watcher, None]] = {}  # Invariant: no empty inner dict.
-        self._woken: dict[Watcher, None] = {}  # watchers to wake: they have events to take, or are over
+        self._woken: list[Watcher] = []  # watchers to wake: they have events to take, or are over
 
     def add(self, watcher: Watcher) -> None:
         self._by_path.setdefault(watcher.path, {})[watcher] = None
@@ -106,8 +117,10 @@ class WatcherHub:
 
     def take_woken(self) -> list[Watcher]:
         """Return the watchers to wake, and forget them."""
-        woken, self._woken = self._woken, {}
-        return list(woken)
+        woken, self._woken = self._woken, []
+        for watcher in woken:
+            watcher.is_woken = False
+        return woken
 
     def _notify_at(self, path: str, event: Event, *, is_removed: bool = False) -> None:
         watchers = self._by_path.get(path)
@@ -116,18 +129,24 @@ class WatcherHub:
         is_exact = path == event.node.key
         if not is_exact and _is_hidden_from(path, event.node.key):
             return
-        for watcher in list(watchers):
-            if not (watcher.is_recursive or is_exact or is_removed):
-                continue
-            if event.node.modified_index < watcher.since_index:
-                continue
-            watcher.add(event)
-            self._wake(watcher)
-            if watcher.is_over:
-                self.remove(watcher)
+        # Usually all of them end, and a new dict is faster than a removal of each.
+        staying: dict[Watcher, None] = {}
+        for watcher in watchers:
+            if (watcher.is_recursive or is_exact or is_removed) and event.node.modified_index >= watcher.since_index:
+                watcher.add(event)
+                self._wake(watcher)
+            if not watcher.is_over:
+                staying[watcher] = None
+        self.count -= len(watchers) - len(staying)
+        if staying:
+            self._by_path[path] = staying
+        else:
+            del self._by_path[path]
 
     def _wake(self, watcher: Watcher) -> None:
-        self._woken[watcher] = None
+        if not watcher.is_woken:
+            watcher.is_woken = True
+            self._woken.append(watcher)
 
 
 def find_event(history: EventHistory, path: str, since_index: int, *, is_recursive: bool) -> Event | None:
