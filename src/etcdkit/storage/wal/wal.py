@@ -38,6 +38,10 @@ from etcdkit.storage.wal.replay import WalContents
 
 # The same as etcd's. Decimal: 64 MB, not MiB.
 SEGMENT_BYTES: Final = 64_000_000
+# A small write into a new block is followed by so many zeros, which the segment has there anyway. The first sync of a
+# preallocated block must also store that it is in use; this way, only one of sixteen blocks needs that.
+ZEROS_AHEAD_BYTES: Final = 64 * 1024
+SMALL_WRITE_BYTES: Final = 4096
 # Durations kept for metrics; if nothing takes them, older ones are dropped.
 FSYNC_DURATIONS_MAX: Final = 4096
 
@@ -45,11 +49,12 @@ FSYNC_DURATIONS_MAX: Final = 4096
 class OpenSegment:
     """An open segment; its descriptor holds the lock."""
 
-    __slots__ = ("name", "fd")
+    __slots__ = ("name", "fd", "zeros_end")
 
     def __init__(self, name: SegmentName, fd: int) -> None:
         self.name = name
         self.fd = fd
+        self.zeros_end = 0  # zeros were written up to this offset
 
 
 class Wal:
@@ -266,11 +271,20 @@ class Wal:
             began = self._clock()
             try:
                 files.write_whole(fd, batch.data, batch.offset)
+                if len(batch.data) < SMALL_WRITE_BYTES and self._is_synced:
+                    self._write_zeros(batch.offset + len(batch.data))
             except OSError:
                 _take_back(fd, batch.offset)
                 raise
             self.written_bytes += len(batch.data)
             _note(self._write_durations, self._clock() - began)
+
+    def _write_zeros(self, end: int) -> None:
+        """Write zeros after the `end` of the log, if it has passed the last ones and the segment has room."""
+        segment = self._segments[-1]
+        if segment.zeros_end < end <= self._segment_bytes - ZEROS_AHEAD_BYTES:
+            segment.zeros_end = end + ZEROS_AHEAD_BYTES
+            files.write_whole(segment.fd, bytes(ZEROS_AHEAD_BYTES), end)
 
     def _sync_batch(self, batch: WalBatch) -> None:
         fd = self._segments[-1].fd

@@ -460,3 +460,17 @@ def _do_step(wal: Wal, model: Model, step: str, data: st.DataObject) -> None:
     model.entries[kept:] = entries
     model.state = HardState(term, 1, data.draw(st.integers(commit, len(model.entries))))
     wal.persist(wal.encode(entries, model.state))
+
+
+def test_zeros_ahead_of_small_writes_cost_no_record(tmp_path: Path) -> None:
+    """Small and large writes in turn, across restarts and the ends of segments."""
+    directory, size = str(tmp_path / "wal"), 200_000
+    Wal.create(directory, b"meta", segment_bytes=size).close()
+    written: list[bytes] = []
+    for _ in range(6):
+        wal, contents = Wal.open(directory, WalSnapshot(), segment_bytes=size)
+        assert [entry.data for entry in contents.entries] == written
+        for entry_bytes in (50, 70_000, 50, 3000, 50):
+            written.append(put(wal, len(written) + 1, entry_bytes).data)
+            assert segments(tmp_path / "wal")[-1].stat().st_size == size
+        wal.close()
