@@ -6,10 +6,11 @@ from typing import Final
 
 _PAIRS: Final = 1 << 14  # what two groups of seven bits hold
 _PAIR_BITS: Final = _PAIRS - 1
+_BYTES: Final = [bytes((n,)) for n in range(256)]
 # Tables for the two low groups of a longer number (both bytes say "more follows"), and for whole numbers of at most two
 # bytes. Most numbers here are revisions, indexes and 64-bit ids: two to five look-ups instead of up to ten steps.
-MORE_GROUPS: Final = [bytes((n & 0x7F | 0x80, n >> 7 | 0x80)) for n in range(_PAIRS)]
-LAST_GROUPS: Final = [bytes((n,)) if n < 128 else bytes((n & 0x7F | 0x80, n >> 7)) for n in range(_PAIRS)]
+MORE_GROUPS: Final = [low + high for high in _BYTES[128:] for low in _BYTES[128:]]
+LAST_GROUPS: Final = _BYTES[:128] + [low + high for high in _BYTES[1:128] for low in _BYTES[128:]]
 
 
 def encode_varint(value: int) -> bytes:

@@ -25,6 +25,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.version import VERSION
 from etcdkit.embed.advertised import with_real_ports
+from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.embed.discovery.identity import decide_identity
 from etcdkit.embed.first_election import shorten_first_election
 from etcdkit.embed.host_log import member_logger
@@ -164,7 +165,8 @@ async def serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], N
     stopping = asyncio.ensure_future(until.wait())
     failing = asyncio.ensure_future(etcd.wait_failed())
     try:
-        await asyncio.wait({stopping, failing}, return_when=asyncio.FIRST_COMPLETED)
+        with watch_collections(etcd.server.pauses):
+            await asyncio.wait({stopping, failing}, return_when=asyncio.FIRST_COMPLETED)
         if failing.done():
             raise failing.result()
     finally:

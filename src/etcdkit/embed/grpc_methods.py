@@ -37,7 +37,7 @@ from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 Methods = dict[bytes, UnaryMethod | StreamMethod]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class GrpcApi:
     """The v3 API of a server."""
 

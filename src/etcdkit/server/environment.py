@@ -18,7 +18,7 @@ from etcdkit.transport.peer import PeerNetwork
 from etcdkit.transport.peer.receiver import Receiver
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class Environment:
     """Files that stay open (WAL, snapshots, backend) come with `bootstrap.recover.Recovered`."""
 

@@ -13,10 +13,16 @@ import gc
 from typing import Final
 
 THRESHOLDS: Final = (5_000, 500, 100)
+# A start makes about 100,000 objects and hardly any garbage: to look for it took a tenth of its time.
+START_THRESHOLD: Final = 200_000
+
+
+def collect_rarely() -> None:
+    """Postpone collections during the start; `keep_started_objects` ends that."""
+    gc.set_threshold(START_THRESHOLD)
 
 
 def keep_started_objects() -> None:
     """Take what exists now out of all later collections, and collect less often."""
-    gc.collect()
     gc.freeze()
     gc.set_threshold(*THRESHOLDS)

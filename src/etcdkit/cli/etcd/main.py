@@ -19,7 +19,7 @@ from typing import Final, NoReturn
 from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
 from etcdkit.cli.etcd.allocator import keep_freed_memory
-from etcdkit.cli.etcd.collector import keep_started_objects
+from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
 from etcdkit.cli.etcd.start import EXIT_REFUSED, Exit, Prepared, prepare
 from etcdkit.embed.discovery.attempts import FULL
 from etcdkit.embed.sd_notify import notify_ready
@@ -57,6 +57,7 @@ def run_command(arguments: Sequence[str]) -> int:
 
 
 def _run_member(prepared: Prepared) -> int:
+    collect_rarely()
     # Imported here because help and errors need no event loop.
     import uvloop
 

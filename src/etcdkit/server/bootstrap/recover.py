@@ -78,7 +78,7 @@ class Folders:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class Recovered:
     """The recovered state from which a member starts."""
 

@@ -90,6 +90,8 @@ def _histogram(bounds: tuple[float, ...]) -> Histogram:
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class MetricsSource:
+    """The numbers of one member."""
+
     # Server
     server_id: str = ""  # hexadecimal
     server_version: str = ""

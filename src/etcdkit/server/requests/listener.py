@@ -15,7 +15,7 @@ def _nothing() -> None:
     """Do nothing."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class ApiListener:
     """All functions have a default that does nothing. An exception in one of them stops the member."""
 

@@ -16,7 +16,7 @@ from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.tls import TlsClient
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class World:
     """The shared objects, passed to every part."""
 
