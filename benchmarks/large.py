@@ -137,7 +137,8 @@ def _maintain(bench: Workbench, member: Member, client: Client, stretches: Stret
         "quiet": lambda: time.sleep(QUIET_SECONDS / 10 if bench.quick else QUIET_SECONDS),
         "count": lambda: [client.count() for _ in range(COUNTS)],
         "list": lambda: sum(1 for _ in itertools.islice(client.scan("", page=PAGE_KEYS), bench.count(LISTED_KEYS))),
-        "snapshot": lambda: client.maintenance.save_snapshot(bench.folder / "snapshot.db"),
+        # Not saved: a backup goes to another disk than the member's.
+        "snapshot": lambda: sum(len(part.blob) for part in client.rpc.maintenance.snapshot(TIMEOUT_SECONDS)),
         "hash": client.maintenance.hash_kv,
         "compact": lambda: client.maintenance.compact(revision_of(member), physical=True),
         "defrag": lambda: client.maintenance.defragment(member.address),
@@ -146,7 +147,6 @@ def _maintain(bench: Workbench, member: Member, client: Client, stretches: Stret
         time.sleep(PAUSE_SECONDS)  # a put that waited for the last piece of work must not count for this one
         with stretches.note(name):
             step()
-    (bench.folder / "snapshot.db").unlink()
 
 
 Puts = list[tuple[float, float]]

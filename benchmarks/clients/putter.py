@@ -15,10 +15,23 @@ import time
 
 from benchmarks import messages
 from benchmarks.clients.protocol import PutterJob, Stopwatch, say_outcome, say_ready
+from etcdkit.base.errors import EtcdError, Timeout
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
 # A put waits for as long as etcd defragments.
 TIMEOUT_SECONDS = 300.0
+
+
+def put(channel: BlockingChannel, message: bytes) -> None:
+    """Put until it succeeds: etcd gives a put up after seven seconds, and may defragment for longer."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while True:
+        try:
+            channel.unary(messages.PUT_PATH, message, TIMEOUT_SECONDS)
+            return
+        except EtcdError as error:
+            if error.text != Timeout.text or time.monotonic() > deadline:
+                raise
 
 
 def run(job: PutterJob) -> None:
@@ -30,7 +43,7 @@ def run(job: PutterJob) -> None:
         while not select.select([sys.stdin], [], [], 0)[0]:
             message = messages.put(messages.distinct_key(rng.randrange(job.keys)))
             begin = time.monotonic()
-            channel.unary(messages.PUT_PATH, message, TIMEOUT_SECONDS)
+            put(channel, message)
             times.extend((begin, time.monotonic() - begin))
     with open(job.file, "wb") as file:
         times.tofile(file)
