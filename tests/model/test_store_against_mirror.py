@@ -6,7 +6,7 @@ import shutil
 import tempfile
 from collections.abc import Callable, Generator
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from google.protobuf.message import Message
 from hypothesis import settings
@@ -27,6 +27,7 @@ from etcdkit.pb.rpc_pb2 import (
     TxnResponse,
 )
 from etcdkit.state.mvcc.answer import Answer, run_steps
+from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.storage.backend import Backend
@@ -90,6 +91,32 @@ class StoreMachine(RuleBasedStateMachine):
             lambda: self.store.apply_delete_range(request),
             DeleteRangeResponse,
         )
+
+    @rule(request=requests.deletes(), read=requests.ranges(), txn=requests.reading_txns())
+    def delete_range_in_slices(self, request: DeleteRangeRequest, read: RangeRequest, txn: TxnRequest) -> None:
+        """Between the slices, all reads get the answers that they got before; compaction and commits go on."""
+        if not request.range_end:
+            return
+        store = self.store
+        requests.place_revision(read, self.mirror.current)
+        requests.place_revisions(txn, self.mirror.current)
+
+        def look() -> list[Any]:
+            answers = [outcome_of(lambda: store.range(read).body), outcome_of(lambda: apply_txn(store, txn).body)]
+            return [*answers, store.get(read.key).body, store.hash_kv()]
+
+        def delete() -> Answer:
+            before, steps = look(), Deletion(store, 1).range_steps(request)
+            while True:
+                try:
+                    next(steps)
+                except StopIteration as stop:
+                    return cast(Answer, stop.value)
+                store.compact_step(2)
+                self.backend.flush()
+                assert look() == before
+
+        self.compare(lambda: self.mirror.delete_range(request), delete, DeleteRangeResponse)
 
     @rule(request=requests.txns(), is_prepared=st.booleans(), is_sliced=st.booleans())
     def txn(self, request: TxnRequest, is_prepared: bool, is_sliced: bool) -> None:

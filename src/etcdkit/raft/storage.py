@@ -130,15 +130,17 @@ class MemoryStorage:
         self._snapshot = Snapshot(data, index, self.term(index), conf_state)
         return self._snapshot
 
-    def compact(self, index: int) -> None:
-        """Drop the entries up to and including `index`, which the state machine must have applied."""
+    def compact(self, index: int) -> list[Entry]:
+        """Drop and return the entries up to and including `index`, which the state machine must have applied."""
         if index <= self._offset:
             raise LogCompacted
         if index > self.last_index():
             raise InvariantError(f"compact {index} is out of bound lastindex({self.last_index()})")
         self._offset_term = self.term(index)
-        del self._entries[: index - self._offset]
+        dropped = self._entries[: index - self._offset]
+        del self._entries[: len(dropped)]
         self._offset = index
+        return dropped
 
     def check_invariants(self) -> None:
         """Raise unless the log is contiguous and its terms never decrease."""

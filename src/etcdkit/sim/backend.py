@@ -130,6 +130,10 @@ class VirtualBackend:
     def put(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         self.database.set(bucket, key, value)
 
+    def put_many(self, bucket: Bucket, items: dict[bytes, bytes], value_bytes: int) -> None:
+        for key, value in items.items():
+            self.put(bucket, key, value)
+
     def delete(self, bucket: Bucket, key: bytes) -> None:
         self.database.remove(bucket, key)
 

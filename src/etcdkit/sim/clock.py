@@ -149,7 +149,7 @@ class ProcessLoop:
         return task
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """An exception that nobody handles ends the run."""
+        """An unhandled exception ends the run."""
         if not self._is_dead:
             error = context.get("exception")
             self._schedule.fail(error if isinstance(error, Exception) else RuntimeError(f"{context}"))

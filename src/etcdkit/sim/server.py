@@ -39,7 +39,7 @@ class ObservedServer(Server):
         self.applier = ReportingApplier(self.state.applier, context.history, self.member_id, backend)
         self.raft_loop._applier = self.applier
         self.store.txn_keys_at_once = -1  # all transactions are split over several turns, between other work
-        self.store.txn_slice_kvs = 1
+        self.store.txn_slice_kvs = 1  # and so are deletions of ranges and leases
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
         """Make raft's limits so small that a short run reaches them."""

@@ -1,4 +1,4 @@
-"""Access of tests to an etcd, whoever has started it: get clients, let leases expire, delete everything."""
+"""Access of tests to a running etcd: get clients, let leases expire, delete everything."""
 
 from __future__ import annotations
 

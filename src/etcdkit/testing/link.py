@@ -1,7 +1,7 @@
 """Link: the connection between clients and a server for tests, which can be cut like a cable.
 
 with Link(server.endpoint) as link, RpcClient([link.endpoint]) as client:
-    link.cut()          # nothing arrives any more, and nobody is told
+    link.cut()          # nothing arrives any more, and neither side gets an error
 """
 
 from __future__ import annotations

@@ -107,7 +107,7 @@ class AnswerParser:
     # -- called by httptools
 
     def on_message_begin(self) -> None:
-        if self.is_complete:  # An answer that nobody asked for: there is no telling what the next one belongs to.
+        if self.is_complete:  # An answer without a request: later answers could not be matched with theirs.
             self.keeps_alive = False
 
     def on_header(self, name: bytes, value: bytes) -> None:

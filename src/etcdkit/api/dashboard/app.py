@@ -74,7 +74,7 @@ class Dashboard:
         self._guard = guard
 
     def refuse(self, request: Request) -> Reply | None:
-        """Return the reply to a request that nobody needs to think about; its body was not read yet."""
+        """Return the reply to a request whose head alone decides it; its body was not read yet."""
         is_api = request.path.startswith(API_PREFIX)
         refusal = self._guard.check_host(request.headers, is_secure=request.is_secure)
         if refusal is None and is_api:

@@ -172,7 +172,7 @@ class _Incoming(io.RawIOBase):
         self._connection = connection
         self._limits = limits
         self._has_begun = False
-        self.has_head = False  # Whoever reads the head sets it.
+        self.has_head = False  # Set by the code that reads the head.
 
     def makefile(self, mode: str) -> io.BufferedReader:
         """http.client calls this, since it expects a socket."""

@@ -7,7 +7,7 @@ A turn is one iteration of the event loop. Proposals of all connections are coll
 share one write and one fdatasync; `write_queue` decides where it runs. While the disk thread syncs batch n, proposals
 are collected for batch n+1.
 
-An entry that takes long to apply (a transaction that reads many keys) gets a slice of each turn. Later entries wait;
+An entry that takes long to apply (it reads or deletes many keys) gets a slice of each turn. Later entries wait;
 messages, serializable reads and watches continue.
 
 Any error of the disk or of apply stops the member: `on_failure` is called once, and nothing is acknowledged afterwards.

@@ -48,6 +48,8 @@ class LeasePrimary:
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease; the caller adds the header. Raise as `renew`."""
         await self._wait_ready()
+        while request.keys and self._lessor.are_keys_changing:
+            await self._wait_ready()
         answer = self._lessor.time_to_live(request, self._clock())
         response = rpc_pb2.LeaseTimeToLiveResponse.FromString(answer.body)
         if response.TTL == TTL_OF_NONE and not response.grantedTTL:

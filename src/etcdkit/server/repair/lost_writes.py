@@ -1,6 +1,6 @@
 """Writes again what is missing in a damaged database, as far as the log still has it.
 
-Records that are lost left a gap in the revisions, and nobody knows which entries they came from. But the last request
+Records that are lost left a gap in the revisions, and their entries are unknown. But the last request
 of the log that wrote a key decides its value. So each key gets that value again, as a new revision, unless the database
 has a record of it that is newer than all gaps.
 
@@ -124,7 +124,7 @@ def restore_lost_writes(entries: Iterable[Entry], backend: Backend, gaps: list[G
             continue
         changed += 1
         if write.value is None:
-            store.delete_keys([key])
+            store.apply_delete_range(rpc_pb2.DeleteRangeRequest(key=key))
         else:
             store.put(key, write.value, write.lease_id if store.lessor.exists(write.lease_id) else 0)
         backend.end_batch()

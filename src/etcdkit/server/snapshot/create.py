@@ -17,7 +17,7 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.pb.raft_values import ConfState, Snapshot
+from etcdkit.pb.raft_values import ConfState, Entry, Snapshot
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.raft_node import RaftNode
@@ -28,6 +28,8 @@ from etcdkit.storage.wal import Wal, WalSnapshot
 
 # Each removal moves the rest of the list of entries, so fewer than this are not removed.
 SHORTEN_ENTRIES_MIN: Final = 5_000
+# Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.
+FREED_ENTRIES_MIN: Final = 100
 
 
 class SnapshotCreator:
@@ -50,7 +52,7 @@ class SnapshotCreator:
         disk: DiskThread,
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,
-        schedule: Callable[[], None] | None = None,
+        schedule: Callable[[], None] = lambda: None,
         is_log_needed: Callable[[], bool] = lambda: False,
     ) -> None:
         """`schedule` starts another turn, which calls `poll`. Without it, a save in steps waits for other events.
@@ -76,6 +78,7 @@ class SnapshotCreator:
         self._moment: Moment | None = None  # the save of the v2 store for the waiting snapshot
         self._waiting: Snapshot | None = None  # waits for its data, then for the backend
         self.is_busy = False  # a snapshot was begun and is not on disk yet
+        self._dropped: list[Entry] = []  # removed from the log, and not freed yet
         self._is_log_needed = is_log_needed
 
     def consider(self, applied_index: int, term: int, conf_state: ConfState) -> None:
@@ -112,17 +115,20 @@ class SnapshotCreator:
             # A member that joins later needs older entries than the log has, so raft sends it a snapshot. Raft must
             # know the index and term of one; the state itself is exported when it is sent.
             storage.create_snapshot(kept_from, conf_state, b"")
-            storage.compact(kept_from)
+            self._dropped += storage.compact(kept_from)
 
     def poll(self) -> None:
         """Encode the next step of the waiting snapshot; write it once the backend is on disk up to its index."""
+        if self._dropped:
+            # More if there are many: under load, a turn brings a thousand new entries.
+            del self._dropped[-max(FREED_ENTRIES_MIN, len(self._dropped) // 32) :]
+            self._schedule()
         snapshot = self._waiting
         if snapshot is None:
             return
         if self._moment is not None:
             if not self._moment.step():
-                if self._schedule is not None:
-                    self._schedule()
+                self._schedule()
                 return
             snapshot.data, self._moment = self._moment.data(), None
         if self._backend.committed_index < snapshot.index:
@@ -183,5 +189,5 @@ class SnapshotCreator:
         self._raft_storage.create_snapshot(snapshot.index, snapshot.conf_state, snapshot.data)
         compact_index = max(1, snapshot.index - self._catchup_entries)
         if compact_index > self._raft_storage.first_index() and not self._is_log_needed():
-            self._raft_storage.compact(compact_index)
+            self._dropped += self._raft_storage.compact(compact_index)
             log_info(self._log, "compacted Raft logs", compact_index=compact_index)

@@ -1,9 +1,11 @@
-"""The scratch folder: files for exported snapshots, which exist until they are sent."""
+"""The scratch folder: files for snapshots to followers, which exist until they are sent."""
 
 from __future__ import annotations
 
 import os
 import tempfile
+import threading
+from contextlib import suppress
 from pathlib import Path
 
 
@@ -21,4 +23,10 @@ class ScratchFolder:
 
     def remove(self, path: Path) -> None:
         """Remove a file; a failed export may have removed it already."""
+        descriptor = None
+        with suppress(OSError):
+            descriptor = os.open(path, os.O_RDONLY)
         path.unlink(missing_ok=True)
+        if descriptor is not None:
+            # The blocks are freed by the last close, which takes a second for a gigabyte.
+            threading.Thread(target=os.close, args=(descriptor,), name="etcdkit-removal").start()

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import socket
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from contextlib import aclosing, closing
-from pathlib import Path
+from contextlib import ExitStack, aclosing, closing
 from typing import Final
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoLeader
@@ -23,19 +23,18 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.snapshot.backend_jobs import wait_job
-from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.state.alarm import AlarmStore, name_alarm
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.export_job import ExportJob
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.jobs import JobError
 
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
-# Each needs disk space for a copy of the store until the client has received it; further requests wait.
+SHA256_BYTES: Final = 32
+# Each needs a process and a read transaction until the client has received it; further requests wait.
 SNAPSHOTS_AT_ONCE_MAX: Final = 4
 # Each keeps an LMDB read transaction open, and there are only store_version.READERS_MAX in all.
 HASHES_AT_ONCE_MAX: Final = 4
@@ -56,7 +55,6 @@ class Maintenance:
         membership: ClusterMembership,
         quota: Quota,
         metrics: MetricsSource,
-        scratch: ScratchFolder,
         log: logging.Logger,
     ) -> None:
         self._loop = loop
@@ -68,7 +66,6 @@ class Maintenance:
         self._membership = membership
         self._quota = quota
         self._metrics = metrics
-        self._scratch = scratch
         self._snapshot_slots = asyncio.Semaphore(SNAPSHOTS_AT_ONCE_MAX)
         self._hash_slots = asyncio.Semaphore(HASHES_AT_ONCE_MAX)
         self._log = log
@@ -161,18 +158,26 @@ class Maintenance:
         """
         if self._alarms.is_raised(rpc_pb2.CORRUPT):
             raise Corrupt
-        async with self._snapshot_slots, aclosing(self._export()) as responses:
-            async for response in responses:
-                yield response
+        try:
+            async with self._snapshot_slots, aclosing(self._export()) as responses:
+                async for response in responses:
+                    yield response
+        except OSError as error:  # for example no free descriptor: only this request fails, not the member
+            raise EtcdError(f"snapshot: {error}") from error
+        except asyncio.IncompleteReadError as error:
+            raise EtcdError("export: the child ended early") from error
 
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
+        """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
-        path: Path | None = None
-        job: ExportJob | None = None
-        try:
-            path = self._scratch.make_file()
-            job = self._backend.start_export(path, is_hashed=True)
+        near, far = socket.socketpair()
+        with near, far, ExitStack() as cleanup:
+            job = self._backend.start_export(far.fileno())
+            cleanup.callback(job.cancel)  # the client may have gone before the end
             await self._finish(job.poll)
+            far.close()  # now the stream ends when the child does
+            reader, writer = await asyncio.open_unix_connection(sock=near.dup(), limit=8 * SNAPSHOT_BLOB_BYTES)
+            cleanup.callback(writer.close)
             log_info(
                 self._log,
                 "sending database snapshot to client",
@@ -180,19 +185,13 @@ class Maintenance:
                 storage_version=CLUSTER_VERSION,
             )
             remaining = job.size
-            with open(path, "rb") as file:
-                while blob := file.read(SNAPSHOT_BLOB_BYTES):
-                    remaining -= len(blob)
-                    yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=CLUSTER_VERSION)
-            await self._finish(job.poll_hash)
-            yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=job.sha256, version=CLUSTER_VERSION)
-        except OSError as error:  # for example a full disk: only this request fails, not the member
-            raise EtcdError(f"snapshot: {error}") from error
-        finally:
-            if job is not None:
-                job.cancel()  # the client may have gone before the end
-            if path is not None:
-                self._scratch.remove(path)  # a failed export has removed it already
+            while remaining:
+                blob = await reader.readexactly(min(remaining, SNAPSHOT_BLOB_BYTES))
+                remaining -= len(blob)
+                yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=CLUSTER_VERSION)
+            sha256 = await reader.readexactly(SHA256_BYTES)
+            await self._finish(job.poll_end)
+            yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=CLUSTER_VERSION)
         took = self._loop.time() - started
         self._metrics.backend_snapshot_duration_seconds.observe(took)
         log_info(self._log, "successfully sent database snapshot to client", total_bytes=job.size, took=Duration(took))

@@ -75,7 +75,6 @@ class Upkeep:
             membership=state.membership,
             quota=quota,
             metrics=metrics,
-            scratch=environment.scratch,
             log=log,
         )
         self._space = SpaceGuard(

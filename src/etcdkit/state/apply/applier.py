@@ -10,8 +10,8 @@ Rules
   * If an entry is at or below the backend's consistent index, the backend has its effects already: it is applied again
     only to the v2 store and the membership, which are in memory.
   * An effect and the consistent index that counts it reach the disk in one transaction (etcd issue 13766).
-  * A transaction that looks at many keys takes several calls. Before the last one it writes nothing, and the consistent
-    index does not count it: a crash, or a leader's snapshot, may come in between.
+  * An entry that reads or deletes many keys takes several calls. Before the last one it writes nothing to the backend,
+    and the consistent index does not count it: a crash, or a leader's snapshot, may come in between.
 
 Upstream: server/etcdserver/apply.go.
 """
@@ -61,7 +61,7 @@ _KV_KINDS = (
 
 
 class _Unfinished:
-    """A transaction that takes several calls."""
+    """An entry that takes several calls."""
 
     __slots__ = ("index", "request_id", "is_awaited", "steps")
 
@@ -175,7 +175,7 @@ class Applier:
                 else:
                     result = self._dispatch(proposal.kind, proposal.request, proposal.auth_info, index)
                     if result is None:
-                        return self._go_on(self._begin_txn(index, proposal), entry)
+                        return self._go_on(self._begin(index, proposal), entry)
             except EtcdError as error:
                 result = error
         if is_new:
@@ -183,14 +183,20 @@ class Applier:
             self._backend.end_entry(index, entry.term)
         return proposal.request_id, result
 
-    def _begin_txn(self, index: int, proposal: Proposal) -> _Unfinished:
-        is_awaited = self.is_awaited(proposal.request_id)
-        steps = self._store.txn_steps(proposal.request, is_awaited=is_awaited)
+    def _begin(self, index: int, proposal: Proposal) -> _Unfinished:
+        is_awaited = True
+        if proposal.kind == kinds.LEASE_REVOKE:
+            steps = self._lessor.revoke_steps(proposal.request.ID)
+        elif proposal.kind == kinds.DELETE_RANGE:
+            steps = self._store.delete_range_steps(proposal.request)
+        else:
+            is_awaited = self.is_awaited(proposal.request_id)
+            steps = self._store.txn_steps(proposal.request, is_awaited=is_awaited)
         self._unfinished = _Unfinished(index, proposal.request_id, is_awaited, steps)
         return self._unfinished
 
     def _go_on(self, unfinished: _Unfinished, entry: Entry) -> tuple[int, Result | None] | None:
-        """Run the next slice of a transaction."""
+        """Run the next slice of an entry."""
         if entry.index != unfinished.index:
             raise InvariantError(f"entry {entry.index} is to be applied while {unfinished.index} is not finished")
         self._term = self._backend.term  # of the last entry that is applied
@@ -229,7 +235,7 @@ class Applier:
     # -- dispatch
 
     def _dispatch(self, kind: int, request: Any, auth_info: AuthInfo, index: int) -> Result | None:
-        """Apply a request and return its result; None if it is a transaction that must be applied in slices."""
+        """Apply a request and return its result; None if it must be applied in slices."""
         if self.guarded:
             self._check_guards(kind, request)
             if self.auth.is_enabled:
@@ -239,11 +245,11 @@ class Applier:
         if kind == kinds.TXN:
             return self._store.apply_small_txn(request)
         if kind == kinds.DELETE_RANGE:
-            return self._store.apply_delete_range(request)
+            return None if request.range_end else self._store.apply_delete_range(request)
         if kind == kinds.LEASE_GRANT:
             return self._lessor.apply_grant(request)
         if kind == kinds.LEASE_REVOKE:
-            return self._lessor.apply_revoke(request)
+            return None
         if kind == kinds.LEASE_CHECKPOINT:
             return self._lessor.apply_checkpoint(request)
         if kind == kinds.COMPACTION:

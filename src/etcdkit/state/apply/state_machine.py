@@ -21,7 +21,7 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.bucket_store import BucketStore
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class StateMachine:
     """All parts of the state. They stay the same objects as long as the member runs."""
 

@@ -16,7 +16,7 @@ Upstream: lease/lessor.go.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from heapq import heappop, heappush
 from typing import Final, Protocol
 
@@ -47,12 +47,13 @@ class LeasedKeys(Protocol):
     """The store, as the lessor uses it."""
 
     current_revision: int
+    is_deleting: bool
 
     def lease_attachments(self) -> list[tuple[int, bytes]]:
         """Return (lease id, key) of all keys that are attached to a lease."""
 
-    def delete_keys(self, keys: list[bytes], /) -> Answer:
-        """Delete those of `keys` that exist, in their order, in one revision."""
+    def delete_keys_steps(self, keys: Iterable[bytes], /) -> Generator[None, None, Answer]:
+        """Delete those of `keys` that exist, sorted, in one revision; yield between slices."""
 
 
 def minimum_ttl_seconds(election_timeout_seconds: float) -> int:
@@ -135,10 +136,6 @@ class Lessor:
         body = rpc_pb2.LeaseGrantResponse(ID=lease.lease_id, TTL=lease.ttl).SerializeToString()
         return Answer(self._revision(), body)
 
-    def apply_revoke(self, request: rpc_pb2.LeaseRevokeRequest) -> Answer:
-        """End a lease and delete its keys."""
-        return Answer(self.revoke(request.ID), b"")
-
     def apply_checkpoint(self, request: rpc_pb2.LeaseCheckpointRequest) -> Answer:
         """Store the remaining TTL of leases. It stops at the first lease that does not exist, as upstream does."""
         for checkpoint in request.checkpoints:
@@ -165,20 +162,19 @@ class Lessor:
             self._on_granted(lease.ttl)
         return lease
 
-    def revoke(self, lease_id: int) -> int:
-        """End a lease; return the revision afterwards. Its keys are deleted in one revision, in sorted order."""
+    def revoke_steps(self, lease_id: int) -> Generator[None, None, Answer]:
+        """End a lease and delete its keys in one revision, yielding between slices. Raise LeaseNotFound."""
         lease = self._leases.get(lease_id)
         if lease is None:
             raise LeaseNotFound
-        revision = self._revision()
         if lease.keys:
             assert self._store is not None
-            revision = self._store.delete_keys(sorted(lease.keys)).revision
+            yield from self._store.delete_keys_steps(lease.keys)
         del self._leases[lease_id]
         self._backend.delete(buckets.LEASE, encode_lease_key(lease_id))
         self._checkpoint_resets.pop(lease_id, None)
         self.revoked_count += 1
-        return revision
+        return Answer(self._revision(), b"")
 
     def checkpoint(self, lease_id: int, remaining_ttl: int) -> None:
         lease = self._leases.get(lease_id)
@@ -268,6 +264,11 @@ class Lessor:
             heappush(self._checkpoint_heap, (lease.checkpoint_at, lease.lease_id))
 
     # -- requests
+
+    @property
+    def are_keys_changing(self) -> bool:
+        """Whether a deletion in progress may have detached a part of its keys: then leases must not list theirs."""
+        return self._store is not None and self._store.is_deleting
 
     def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest, now: float) -> Answer:
         """Return how much time a lease has left; -1 if it does not exist. Raise NotPrimary."""

@@ -20,7 +20,6 @@ from __future__ import annotations
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 import google_crc32c
@@ -28,6 +27,7 @@ import google_crc32c
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.state.mvcc.key_history import bound_after
 from etcdkit.state.mvcc.key_value import key_of
+from etcdkit.storage.backend.chunks import join_chunk
 from etcdkit.storage.schema.buckets import KEY, NAMES
 from etcdkit.storage.schema.revisions import encode_revision
 
@@ -91,7 +91,7 @@ def hash_history(
                     for item in items
                     if item[0] >= newer_than_compacted or _is_live(store, item[0], item[1], live_bound)
                 ]
-            value = google_crc32c.extend(value, b"".join(chain.from_iterable(items)))
+            value = google_crc32c.extend(value, join_chunk(items))
             yield
     finally:
         view.close()

@@ -4,7 +4,8 @@
     order       the same keys, sorted                ranges
     dead        the keys whose newest record is a tombstone, sorted
 
-The keys of a range are counted without a walk: those in `order` minus those in `dead`.
+The keys of a range are counted without a walk: those in `order` minus those in `dead`. For an older revision, the keys
+that were `created` and `deleted` since then correct that number.
 
 Rules
   * order and histories hold the same keys; dead is a subset of them.
@@ -32,10 +33,12 @@ from etcdkit.state.mvcc.key_history import (
     unpack_head,
 )
 from etcdkit.state.mvcc.key_order import KeyOrder
+from etcdkit.state.mvcc.recent_keys import RecentKeys
 
 # Keys that a walk reads from `order` at a time.
 WALK_KEYS: Final = 1000
-
+# One key of a walk costs as much as a look at so many recent keys.
+WALK_COST: Final = 16
 
 # The type of a history that holds one revision only.
 _ONLY_BYTES: Final = frozenset((bytes,))
@@ -59,12 +62,14 @@ def shard_of(histories: list[Shard], key: bytes) -> Shard:
 class Index:
     """key -> revisions."""
 
-    __slots__ = ("histories", "order", "dead")
+    __slots__ = ("histories", "order", "dead", "created", "deleted")
 
     def __init__(self) -> None:
         self.histories = make_shards()
         self.order = KeyOrder()
         self.dead = KeyOrder()
+        self.created = RecentKeys()
+        self.deleted = RecentKeys()
 
     def __len__(self) -> int:
         """Return how many keys exist now."""
@@ -79,6 +84,7 @@ class Index:
         if history is None:
             histories[key] = record
             self.order.add(key)
+            self.created.add(key, main)
             return main, 1
         if type(history) is bytes:
             created = main_of(history)
@@ -89,6 +95,7 @@ class Index:
             return created, 2
         if history[LAST_KIND] == TOMBSTONE:
             self.dead.remove(key)
+            self.created.add(key, main)
             history += record  # in place: it is a bytearray
             pack_head_into(history, 0, main, 1 - (len(history) - HEAD_BYTES) // RECORD_BYTES)
             return main, 1
@@ -106,6 +113,7 @@ class Index:
             raise InvariantError(f"deleting {key!r}, which is deleted already")
         history += record
         self.dead.add(key)
+        self.deleted.add(key, main_of(record))
 
     # -- reading
 
@@ -173,6 +181,13 @@ class Index:
         """Return how many keys exist now in [start, end), without a walk."""
         return self.order.count(start, end) - self.dead.count(start, end)
 
+    def find_count_at(self, start: bytes, end: bytes | None, revision: int) -> int | None:
+        """Return how many keys existed in [start, end) at `revision`; None if a walk is needed, or faster."""
+        limit = WALK_COST * self.count_all(start, end)
+        created = self.created.count_after(revision, start, end, limit)
+        deleted = self.deleted.count_after(revision, start, end, limit)
+        return None if created is None or deleted is None else self.count(start, end) - created + deleted
+
     def count_all(self, start: bytes, end: bytes | None) -> int:
         """Return how many keys a walk over [start, end) has to look at."""
         return self.order.count(start, end)
@@ -203,8 +218,9 @@ class Index:
 
     # -- restart
 
-    def load(self, histories: list[Shard]) -> None:
-        """Take over the histories that were read from disk."""
+    def load(self, histories: list[Shard], revision: int) -> None:
+        """Take over the histories that were read from disk; `revision` is the newest in them."""
+        self.created, self.deleted = RecentKeys(revision), RecentKeys(revision)
         self.histories = histories
         self.order = KeyOrder([key for shard in histories for key in shard])
         self.dead = KeyOrder([key for shard in histories for key in shard if key_history.is_deleted(shard[key])])

@@ -3,7 +3,7 @@
 A sliced range reads at the revision at which it began, whatever is written meanwhile; if compaction passes that
 revision, it fails with Compacted. The size of the values is known only when they have been read; so a range of few keys
 is tried at once, and started again in slices if it has read too much. While its revision is the newest one, the index
-answers without a search in histories, and counts without a walk.
+answers without a search in histories. It counts without a walk, unless the revision is very old.
 
 Upstream: mvcc/kvstore_txn.go, rangeKeys.
 """
@@ -34,13 +34,14 @@ def is_large(store: Store, request: RangeRequest) -> bool:
 
 def count_seen(store: Store, request: RangeRequest) -> int:
     """Return how many keys a range with an end has to check, at most."""
-    if request.revision <= 0:
+    known = store.index.count_all(request.key, end_of(request.range_end))
+    if request.revision <= 0 and not store.is_deleting:
         if request.count_only:
             return 0
         limit = RangeQuery(request).fetch_limit
         if 0 < limit <= LARGE_RANGE_KEYS and len(store.index.dead) <= LARGE_RANGE_KEYS:
-            return limit
-    return store.index.count_all(request.key, end_of(request.range_end))
+            return min(limit, known)
+    return known
 
 
 def range_if_small(store: Store, request: RangeRequest) -> Answer | None:
@@ -117,8 +118,8 @@ def read_records(store: Store, records: list[bytes]) -> list[bytes]:
 
 
 def bound_of(store: Store, revision: int) -> bytes | None:
-    """Return the bound of a read at `revision`; None while that is the newest."""
-    return None if revision == store.visible_revision else bound_after(revision)
+    """Return the bound of a read at `revision`; None while the index has nothing newer."""
+    return None if revision == store.visible_revision and not store.is_deleting else bound_after(revision)
 
 
 def find_one(store: Store, key: bytes, revision: int) -> bytes | None:
@@ -128,18 +129,26 @@ def find_one(store: Store, key: bytes, revision: int) -> bytes | None:
 
 
 def count_steps(store: Store, request: RangeRequest, revision: int, step: int) -> Generator[None, None, int]:
-    """Count a range's keys; at the newest revision without a walk."""
+    """Count a range's keys, without a walk if that is possible."""
     if not request.range_end:
         return 0 if find_one(store, request.key, revision) is None else 1
     start, end = request.key, end_of(request.range_end)
-    if bound_of(store, revision) is None:
-        return store.index.count(start, end)
+    known = _find_count(store, start, end, revision)
+    if known is not None:
+        return known
     count = 0
     for keys in store.index.walk(start, end, step):
         store.check_not_compacted(revision)
         count += len(store.index.find_records(keys, bound_of(store, revision)))
         yield
     return count
+
+
+def _find_count(store: Store, start: bytes, end: bytes | None, revision: int) -> int | None:
+    """Count the keys of [start, end) at `revision`; return None if that needs a walk."""
+    if bound_of(store, revision) is None:
+        return store.index.count(start, end)
+    return store.index.find_count_at(start, end, revision)
 
 
 def _find_records(
@@ -154,13 +163,13 @@ def _find_records(
     count = 0
     for keys in store.index.walk(start, end, min(limit or step, step)):
         store.check_not_compacted(revision)
-        bound = bound_of(store, revision)
-        found = store.index.find_records(keys, bound)
+        found = store.index.find_records(keys, bound_of(store, revision))
         count += len(found)
         if not limit or len(records) < limit:
             records += found
-        if limit and bound is None and len(records) >= limit:
-            # The rest is only counted, which needs no walk at the newest revision.
-            return records[:limit], store.index.count(start, end)
+            if limit and len(records) >= limit:  # the rest is only counted
+                known = _find_count(store, start, end, revision)
+                if known is not None:
+                    return records[:limit], known
         yield
     return (records[:limit] if limit else records), count

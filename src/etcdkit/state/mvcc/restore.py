@@ -33,7 +33,7 @@ Get = Callable[[Bucket, bytes], bytes | None]
 Records = Iterable[list[tuple[bytes, bytes]]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class Restored:
     """What the backend holds."""
 
@@ -94,7 +94,7 @@ def _read_records(records: Records, index: Index, lease_of: dict[bytes, int]) ->
             _take(histories, lease_of, record, stored)
         if items:
             newest = main_of(items[-1][0])
-    index.load(histories)
+    index.load(histories, newest)
     return newest
 
 

@@ -20,7 +20,7 @@ Upstream: mvcc/kvstore.go, mvcc/kvstore_txn.go, etcdserver/apply.go.
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Iterable
 from contextlib import closing
 from typing import Final
 
@@ -34,6 +34,7 @@ from etcdkit.state.mvcc.attachments import LeaseBook, NoLeases
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.mvcc.compaction import Compaction
 from etcdkit.state.mvcc.counters import Counters
+from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_steps
 from etcdkit.state.mvcc.history import read_changes
 from etcdkit.state.mvcc.index import Index
@@ -69,6 +70,7 @@ class Store:
         self.current_revision = 1  # Main revision of the last finished write. Never goes down, not even by a crash.
         self.compact_revision = -1  # Reads below it are refused. -1: nothing was ever compacted.
         self.record_changes = False  # Set while there are watchers, which take the changes.
+        self.is_deleting = False  # The index has tombstones that readers must not see yet: see `deletion`.
         self.txn_keys_at_once = TXN_KEYS_AT_ONCE  # -1: all transactions run in slices
         self.txn_slice_kvs = SLICE_KVS
         self.are_compactions_hashed = are_compactions_hashed
@@ -105,9 +107,14 @@ class Store:
         """Carry out a DeleteRangeRequest. If there is no key to delete, the revision stays the same."""
         return self._finish_write(self.execute_delete_range(request))
 
+    def delete_range_steps(self, request: DeleteRangeRequest) -> Generator[None, None, Answer]:
+        """Do the same for a request with a `range_end`, yielding between slices. No other write may run meanwhile."""
+        return Deletion(self, self.txn_slice_kvs).range_steps(request)
+
     def apply_small_txn(self, request: TxnRequest | TxnPlan) -> Answer | None:
         """Carry out a transaction. If it has too many keys, do nothing and return None: then use `txn_steps`."""
-        return txn.apply_small(self, request)
+        # Its compares look at the newest records of the index, which a deletion in progress has changed.
+        return None if self.is_deleting else txn.apply_small(self, request)
 
     def txn_steps(
         self, request: TxnRequest | TxnPlan, slice_kvs: int = 0, *, is_awaited: bool = True
@@ -118,20 +125,16 @@ class Store:
         """
         return txn_steps.run(self, request, slice_kvs or self.txn_slice_kvs, is_awaited=is_awaited)
 
-    def delete_keys(self, keys: list[bytes]) -> Answer:
-        """Delete those of `keys` that exist, in their order, in one revision: used to revoke a lease."""
-        for key in keys:
-            if self.index.get(key) is not None:
-                self.counters.deletes += 1
-                self._write_delete(key)
-        return self._finish_write(_NOTHING)
+    def delete_keys_steps(self, keys: Iterable[bytes]) -> Generator[None, None, Answer]:
+        """Delete those of `keys` that exist, sorted, in one revision, as `delete_range_steps`: to revoke a lease."""
+        return Deletion(self, self.txn_slice_kvs).keys_steps(keys)
 
     # -- reads
 
     def get(self, key: bytes) -> Answer:
         """Return a key as it is now: a RangeRequest for one key without options."""
         self.counters.ranges += 1
-        record = self.index.get(key)
+        record = reads.find_one(self, key, self.visible_revision)
         if record is None:
             return Answer(self.current_revision, _NOTHING)
         kv: bytes = self.backend.get(KEY, record)  # type: ignore[assignment]
@@ -239,6 +242,7 @@ class Store:
         self.compact_revision = restored.compact_revision
         self._lease_of = restored.lease_of
         self._changes = []
+        self.is_deleting = False
         self._sub_revision = 0
         self.compaction = Compaction(self)
         if restored.is_compaction_unfinished:
@@ -298,6 +302,23 @@ class Store:
             self.current_revision += 1
         return self.current_revision
 
+    # -- parts of a deletion
+
+    def add_tombstone(self, key: bytes, sub_revision: int) -> bytes:
+        """Delete a key in memory, at the next revision; return the key of its tombstone for the backend."""
+        record = pack_record(self.current_revision + 1, TOMBSTONE, sub_revision)
+        self.index.delete(key, record)
+        if key in self._lease_of:
+            self._hang_on(key, 0)
+        return disk_key(record)
+
+    def finish_deletion(self, changes: list[Change]) -> None:
+        """Let readers see a deletion whose tombstones are in the backend now."""
+        self.is_deleting = False
+        self.current_revision += 1
+        if self.record_changes:
+            self._changes += changes
+
     # -- helpers
 
     def _finish_write(self, body: bytes) -> Answer:
@@ -316,13 +337,9 @@ class Store:
 
     def _write_delete(self, key: bytes) -> None:
         main = self.current_revision + 1
-        record = pack_record(main, TOMBSTONE, self._sub_revision)
-        self._sub_revision += 1
-        self.index.delete(key, record)
         stored = encode_tombstone(key)
-        self.backend.put(KEY, disk_key(record), stored)
-        if key in self._lease_of:
-            self._hang_on(key, 0)
+        self.backend.put(KEY, self.add_tombstone(key, self._sub_revision), stored)
+        self._sub_revision += 1
         if self.record_changes:
             self._changes.append(Change(key, delete_event(stored, main), True, main))
 

@@ -162,6 +162,12 @@ class Backend:
         self._ops += 1
         self._bytes += len(value) + ITEM_BYTES
 
+    def put_many(self, bucket: Bucket, items: dict[bytes, bytes], value_bytes: int) -> None:
+        """Set many keys, faster than one by one. `value_bytes` is the size of all their values."""
+        self._live[bucket].update(items)
+        self._ops += len(items)
+        self._bytes += value_bytes + ITEM_BYTES * len(items)
+
     def delete(self, bucket: Bucket, key: bytes) -> None:
         """Remove a key, if it exists."""
         self._live[bucket][key] = None
@@ -342,19 +348,12 @@ class Backend:
 
     # -- background jobs
 
-    def start_export(
-        self,
-        path: Path | str | os.PathLike[str],
-        on_decided: Callable[[], None] | None = None,
-        *,
-        is_hashed: bool = False,
-    ) -> ExportJob:
-        """Begin to write the store as a bbolt file at `path`.
+    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> ExportJob:
+        """Begin to write the store as a bbolt file to `target`: a path, or the descriptor of a stream.
 
-        Backend.poll advances the job; the job's own poll() tells when the file is complete, poll_hash() when its hash
-        is known, if `is_hashed`. `on_decided` is called when the content is decided: everything up to that moment.
+        Backend.poll advances the job. `on_decided` is called when the content is decided: everything up to that moment.
         """
-        job = ExportJob(self, Path(path), on_decided, is_hashed=is_hashed)
+        job = ExportJob(self, target, on_decided)
         self._jobs.add(job)
         return job
 

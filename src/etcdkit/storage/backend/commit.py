@@ -12,14 +12,14 @@ One transaction holds everything, including the consistent index and the term.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final
 
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.buffer import Tables
+from etcdkit.storage.backend.buffer import Table, Tables
 from etcdkit.storage.backend.long_keys import stored_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
@@ -40,13 +40,13 @@ _COMMITTING: Final = 2
 class _Run:
     """The remaining writes of one bucket."""
 
-    __slots__ = ("db", "items", "deletes", "is_append")
+    __slots__ = ("bucket", "items", "is_append")
 
-    def __init__(self, db: Any, items: Iterator[tuple[bytes, bytes]], deletes: list[bytes], is_append: bool) -> None:
-        self.db = db
-        self.items = items
-        self.deletes = deletes
-        self.is_append = is_append
+    def __init__(self, bucket: Bucket, table: Table) -> None:
+        self.bucket = bucket
+        self.items: Iterator[tuple[bytes, Any]] = iter(table.items())
+        # Revisions only grow: appending skips the search and fills pages completely instead of half.
+        self.is_append = bucket == buckets.KEY
 
 
 class Commit:
@@ -67,7 +67,7 @@ class Commit:
         self._tables = tables
         self._has_deletes = has_deletes
         bytes_per_item = buffer_bytes // max(1, buffer_items) + 1
-        self._slice_items = max(1, min(SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
+        self._slice_items = max(1, min(SLICE_DELETES if has_deletes else SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
         self._stage = _BEGINNING
         self._txn: Any = None
         self._runs: list[_Run] = []
@@ -85,7 +85,7 @@ class Commit:
         if self._stage == _COMMITTING:
             return True
         self._txn = result
-        self._runs = [self._make_run(bucket) for bucket in buckets.ALL if self._tables[bucket]]
+        self._runs = [_Run(bucket, self._tables[bucket]) for bucket in buckets.ALL if self._tables[bucket]]
         self._stage = _FILLING
         return False
 
@@ -123,34 +123,23 @@ class Commit:
 
     def _write_slice(self, run: _Run) -> bool:
         """Write the next items of a bucket; return whether it is complete."""
-        if run.deletes:
-            delete = self._txn.delete
-            for key in run.deletes[-SLICE_DELETES:]:
-                delete(key, b"", run.db)
-            del run.deletes[-SLICE_DELETES:]
-            return False
-        size = self._slice_items
-        items = list(islice(run.items, size))
-        with self._txn.cursor(run.db) as cursor:
+        items = list(islice(run.items, self._slice_items))
+        is_complete = len(items) < self._slice_items
+        db, has_long_keys = self._version.dbs[run.bucket], run.bucket in buckets.WITH_LONG_KEYS
+        if self._has_deletes:
+            for key, value in items:
+                if value is None:
+                    self._txn.delete(stored_key(key) if has_long_keys else key, b"", db)
+            items = [item for item in items if item[1] is not None]
+        if has_long_keys:
+            items = [stored_item(key, value) for key, value in items]
+        with self._txn.cursor(db) as cursor:
             if run.is_append:
                 _, added = cursor.putmulti(items, append=True)
                 if added == len(items):
-                    return bool(added < size)
+                    return is_complete
                 run.is_append = False  # LMDB skips keys that do not ascend: put the whole slice again without append.
             _, added = cursor.putmulti(items)
         if added != len(items):
             raise StorageError(f"backend: LMDB took {added} of {len(items)} items")
-        return bool(added < size)
-
-    def _make_run(self, bucket: Bucket) -> _Run:
-        table = self._tables[bucket]
-        items: Iterable[tuple[bytes, bytes]] = table.items()  # type: ignore[assignment]
-        deletes: list[bytes] = []
-        if self._has_deletes:
-            deletes = [key for key, value in table.items() if value is None]
-            items = [(key, value) for key, value in table.items() if value is not None]
-        if bucket in buckets.WITH_LONG_KEYS:
-            deletes = [stored_key(key) for key in deletes]
-            items = [stored_item(key, value) for key, value in items]
-        # Revisions only grow: appending skips the search and fills pages completely instead of half.
-        return _Run(self._version.dbs[bucket], iter(items), deletes, bucket == buckets.KEY)
+        return is_complete

@@ -1,6 +1,6 @@
-"""Snapshot of the store as a bbolt file, written by a child process.
+"""Snapshot of the store as a bbolt file, written by a child process to a path or to a stream.
 
-    waiting -> committing -> opening (commits still held back) -> writing (commits continue) -> (hashing) -> over
+    waiting -> committing -> opening (commits still held back) -> writing (commits continue) -> over
 
 When `index` is set, the content of the file is decided: exactly the effects up to that entry. `on_decided` is called at
 that moment, so that the caller can copy the v2 store and the configuration of the same index.
@@ -29,23 +29,19 @@ _WAITING: Final = 0
 _COMMITTING: Final = 1
 _OPENING: Final = 2
 _WRITING: Final = 3
-_HASHING: Final = 4
-_OVER: Final = 5
+_OVER: Final = 4
 
 
 class ExportJob:
     """One export. Backend.start_export creates it, Backend.poll advances it."""
 
-    def __init__(
-        self, host: Host, path: Path, on_decided: Callable[[], None] | None = None, *, is_hashed: bool = False
-    ) -> None:
-        self.path = path
-        self._is_hashed = is_hashed
+    def __init__(self, host: Host, target: Path | int, on_decided: Callable[[], None] | None = None) -> None:
+        """If `target` is a descriptor, it gets the file and then its SHA-256. Keep it open until `poll` is true."""
+        self._target = target
         self._on_decided = on_decided
         self.index: int | None = None  # Raft index and term of the content, once they are decided.
         self.term: int | None = None
         self._size: int | None = None
-        self._sha256: bytes | None = None
         self._host = host
         self._stage = _WAITING
         self._error: JobError | None = None
@@ -54,14 +50,14 @@ class ExportJob:
         self._deadline = 0.0
 
     def poll(self) -> bool:
-        """Return whether the file is complete. Raise JobError if the job failed."""
+        """Return whether `size` is known: a file is complete then, and a stream begins. Raise JobError."""
         if self._error is not None:
             raise self._error
         return self._size is not None
 
-    def poll_hash(self) -> bool:
-        """Return whether `sha256` is known, too. Raise JobError if the job failed."""
-        return self.poll() and self._sha256 is not None
+    def poll_end(self) -> bool:
+        """Return whether everything is written. Raise JobError if the job failed."""
+        return self.poll() and self.is_over()
 
     @property
     def size(self) -> int:
@@ -69,13 +65,6 @@ class ExportJob:
         if self._size is None:
             raise InvariantError("the export is not complete")
         return self._size
-
-    @property
-    def sha256(self) -> bytes:
-        """SHA-256 of the complete file, if it was asked for."""
-        if self._sha256 is None:
-            raise InvariantError("the export is not hashed")
-        return self._sha256
 
     def step(self, now: float) -> None:
         """Continue as far as possible without blocking."""
@@ -122,14 +111,14 @@ class ExportJob:
         sources = os.fspath(Path(etcdkit.__file__).resolve().parent.parent)
         path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
         command = [sys.executable, "-m", "etcdkit.storage.bolt.export"]
-        arguments = [os.fspath(self._host.version.path), str(self.index), os.fspath(self.path)]
-        if self._is_hashed:
-            arguments.append("sha256")
+        streams = [self._target] if isinstance(self._target, int) else []
+        arguments = [str(self._host.version.path), str(self.index), "stream" if streams else "file", str(self._target)]
         self._child = subprocess.Popen(
             command + arguments,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
+            pass_fds=streams,
             env={**os.environ, "PYTHONPATH": path},
         )
         assert self._child.stdout is not None
@@ -156,18 +145,11 @@ class ExportJob:
         if self._stage == _OPENING and words == [b"opened", b"%d" % (self.index or 0)]:
             self._host.release_commits(self)
             self._stage = _WRITING
-        elif self._stage == _WRITING and words[:1] == [b"done"]:
+        elif self._stage == _WRITING and words[:1] in ([b"size"], [b"done"]):
             self._size = int(words[1])
-            self._stage = _HASHING
-            if not self._is_hashed:
-                self._succeed()
-        elif self._stage == _HASHING and words[:1] == [b"sha256"]:
-            self._sha256 = bytes.fromhex(words[1].decode())
-            self._succeed()
-
-    def _succeed(self) -> None:
-        self._stage = _OVER
-        self._end_child()
+            if words[0] == b"done":
+                self._stage = _OVER
+                self._end_child()
 
     def _last_words(self) -> str:
         assert self._child is not None and self._child.stderr is not None
@@ -179,7 +161,8 @@ class ExportJob:
         self._stage = _OVER
         self._end_child()
         self._host.release_commits(self)
-        self.path.unlink(missing_ok=True)
+        if isinstance(self._target, Path):
+            self._target.unlink(missing_ok=True)
 
     def _end_child(self) -> None:
         """Kill the child, also when it is done: an orderly end of Python takes 0.1 s, and the loop would wait."""

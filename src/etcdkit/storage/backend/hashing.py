@@ -8,10 +8,10 @@ over a view of the backend.
 from __future__ import annotations
 
 from collections.abc import Generator
-from itertools import chain
 
 import google_crc32c
 
+from etcdkit.storage.backend.chunks import join_chunk
 from etcdkit.storage.backend.reader import Item
 from etcdkit.storage.backend.view import BackendView
 from etcdkit.storage.schema import buckets, meta
@@ -49,7 +49,7 @@ class HashJob:
         for bucket in buckets.ALL:
             yield buckets.NAMES[bucket]
             for items in self._view.iterate(bucket):
-                yield b"".join(chain.from_iterable(_hashed(bucket, items)))
+                yield join_chunk(_hashed(bucket, items))
 
 
 def _hashed(bucket: buckets.Bucket, items: list[Item]) -> list[Item]:

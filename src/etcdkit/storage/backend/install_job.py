@@ -6,7 +6,7 @@ Building takes long and changes nothing in use. What the caller needs from the n
 million keys) is also read on the worker thread, so that the loop continues. The pointer moves only after the caller
 calls switch(): the WAL must have recorded the snapshot first, because a store must not be ahead of its log. Until then
 commits are held back. The write buffer is dropped at the swap: the snapshot either holds its writes already or replaces
-them. `on_replaced` gets what was read in the same step, so that nobody reads the new content by the old index.
+them. `on_replaced` gets what was read in the same step, so that no read uses the new content with the old index.
 
 After a crash before the pointer moves, the old content is still current and older than the snapshot in the WAL; the
 next start builds the new one again.

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterator
-from itertools import islice
 from typing import Any, Final
 
 import lmdb
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table
+from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.long_keys import real_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.schema import buckets
@@ -21,9 +21,6 @@ from etcdkit.storage.schema.buckets import Bucket
 
 # Items read from LMDB at a time: enough to share the cost of a call, few enough that unneeded ones do not matter.
 CHUNK_ITEMS: Final = 1000
-# A chunk ends early if its values have this size; then it is too large by less than PIECE_ITEMS values.
-CHUNK_BYTES: Final = 1024 * 1024
-PIECE_ITEMS: Final = 16
 
 Item = tuple[bytes, bytes]
 
@@ -90,7 +87,7 @@ class BackendReader:
             if not (cursor.set_range(start) if start else cursor.first()):
                 return
             items = cursor.iternext(True, True)
-            while chunk := _take_chunk(items, size):
+            while chunk := take_chunk(items, size):
                 if end is not None and chunk[-1][0] >= end:
                     del chunk[bisect_left(chunk, (end,)) :]
                     if chunk:
@@ -106,26 +103,13 @@ class BackendReader:
             elif not cursor.last():
                 return
             items = cursor.iterprev(True, True)
-            while chunk := _take_chunk(items, size):
+            while chunk := take_chunk(items, size):
                 if chunk[-1][0] < start:
                     chunk = [item for item in chunk if item[0] >= start]
                     if chunk:
                         yield chunk
                     return
                 yield chunk
-
-
-def _take_chunk(items: Iterator[Item], size: int) -> list[Item]:
-    """Return up to `size` of the next items, fewer if their values are large; none at the end."""
-    chunk: list[Item] = []
-    chunk_bytes = 0
-    while len(chunk) < size and chunk_bytes < CHUNK_BYTES:
-        piece = list(islice(items, min(PIECE_ITEMS, size - len(chunk))))
-        if not piece:
-            break
-        chunk += piece
-        chunk_bytes += sum([len(value) for _, value in piece])
-    return chunk
 
 
 def scan_merged(
@@ -163,6 +147,8 @@ def iterate_merged(
 def _merge_chunk(chunk: list[Item], waiting: list[tuple[bytes, bytes | None]], reverse: bool) -> list[Item]:
     """Move the items of `waiting` up to the chunk's last key into the chunk."""
     last = chunk[-1][0]
+    if waiting[-1][0] < last if reverse else waiting[-1][0] > last:
+        return chunk
     merged: Table = dict(chunk)
     while waiting and (waiting[-1][0] >= last if reverse else waiting[-1][0] <= last):
         key, value = waiting.pop()

@@ -42,8 +42,11 @@ class StoreCleanup:
             removal.join()
 
     def _remove(self, version: StoreVersion) -> None:
-        version.close()
-        # Unlinking a large file takes long. After a crash in between, the next open removes the folder.
-        removal = threading.Thread(target=self._store.remove, args=(version.path,), name="etcdkit-removal")
+        def close_and_remove() -> None:
+            version.close()
+            self._store.remove(version.path)
+
+        # To unmap and unlink a large file takes long. After a crash in between, the next open removes the folder.
+        removal = threading.Thread(target=close_and_remove, name="etcdkit-removal")
         removal.start()
         self._removals.append(removal)

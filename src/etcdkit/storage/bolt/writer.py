@@ -3,6 +3,8 @@
     pages 0, 1   metas, written last: a half-written file has none
     pages 2 ...  leaves and branches in the order in which they become complete
 
+A stream needs its metas first. So a first pass without a file only counts pages, and a second one gets its metas.
+
 Rules
   * Items come sorted and without duplicates, buckets sorted by name. The writer checks it, because bbolt would not
     notice.
@@ -40,13 +42,17 @@ FILL: Final = 0.9
 class BoltWriter:
     """Writes one file. Use: add_bucket for each bucket in order, then finish."""
 
-    def __init__(self, file: BinaryIO, *, page_bytes: int = PAGE_BYTES_DEFAULT) -> None:
+    def __init__(self, file: BinaryIO | None, *, page_bytes: int = PAGE_BYTES_DEFAULT, metas: bytes = b"") -> None:
+        """Without `file`, nothing is written. With the `metas` of an equal earlier pass, `file` need not seek."""
+        self.metas = metas  # set by `finish`
+        self.is_counting = file is None
         self._file = file
         self.page_bytes = page_bytes
         self.fill_bytes = int(page_bytes * FILL)
         self._next_page = 2
         self._buckets: list[Item] = []
-        file.write(bytes(2 * page_bytes))
+        if file is not None:
+            file.write(metas or bytes(2 * page_bytes))
 
     def add_bucket(self, name: bytes, chunks: Iterable[list[Item]]) -> None:
         """Write a bucket from lists of items, all in order."""
@@ -62,29 +68,28 @@ class BoltWriter:
         tree = _Tree(self, BUCKET_ELEMENT)
         tree.add(self._buckets)
         root = tree.finish_root()
-        self._file.seek(0)
+        metas = b""
         for transaction in (0, 1):
             meta = Meta(page_bytes=self.page_bytes, root_page=root, high_water=self._next_page, transaction=transaction)
-            self._file.write(meta.encode())
-        self._file.flush()
+            metas += meta.encode()
+        if self.metas and self.metas != metas:
+            raise BoltError("the second pass got other items than the first")
+        if self._file is not None:
+            if not self.metas:
+                self._file.seek(0)
+                self._file.write(metas)
+            self._file.flush()
+        self.metas = metas
         return self._next_page * self.page_bytes
 
-    def write_page(self, flags: int, count: int, elements: bytes, data: bytes) -> int:
-        """Write one page with its overflow pages; return its number."""
-        size = HEADER_BYTES + len(elements) + len(data)
+    def write_page(self, flags: int, count: int, size: int, parts: list[bytes]) -> int:
+        """Write one page with its overflow pages; return its number. `size` is that of its header and `parts`."""
         pages = -(-size // self.page_bytes)
         number = self._next_page
         self._next_page += pages
-        self._file.write(
-            b"".join(
-                (
-                    PAGE_HEADER.pack(number, flags, count, pages - 1),
-                    elements,
-                    data,
-                    bytes(pages * self.page_bytes - size),
-                )
-            )
-        )
+        if self._file is not None:
+            header = PAGE_HEADER.pack(number, flags, count, pages - 1)
+            self._file.write(b"".join([header, *parts, bytes(pages * self.page_bytes - size)]))
         return number
 
 
@@ -94,7 +99,7 @@ class _Tree:
     def __init__(self, writer: BoltWriter, element_flags: int) -> None:
         self._writer = writer
         self._element_flags = element_flags
-        self._items: list[Item] = []  # Of the leaf that is being filled.
+        self._parts: list[bytes] = []  # Key, value, key, value ... of the leaf that is being filled.
         self._bytes = HEADER_BYTES  # Size of that leaf.
         self._last_key: bytes | None = None
         self._branches: list[_Level] = []
@@ -103,31 +108,28 @@ class _Tree:
         """Take the next items, in order."""
         limit = self._writer.fill_bytes
         last_key = self._last_key
-        pending, size = self._items, self._bytes
-        for item in items:
-            key, value = item
+        for key, value in items:
             if last_key is not None and key <= last_key:
                 raise BoltError(f"key {key[:64]!r} was added after {last_key[:64]!r}")
             last_key = key
             item_bytes = ELEMENT_BYTES + len(key) + len(value)
-            if size + item_bytes > limit and pending:
+            if self._bytes + item_bytes > limit and self._parts:
                 self._write_leaf()
-                pending, size = self._items, HEADER_BYTES
-            pending.append(item)
-            size += item_bytes
-        self._bytes = size
+            self._parts.append(key)
+            self._parts.append(value)
+            self._bytes += item_bytes
         self._last_key = last_key
 
     def finish_bucket(self) -> bytes:
         """Write the remaining items; return the bucket's value in the root."""
         if not self._branches and self._bytes <= self._writer.page_bytes // 4:
-            page = PAGE_HEADER.pack(0, LEAF, len(self._items), 0) + b"".join(self._encode_leaf())
+            page = PAGE_HEADER.pack(0, LEAF, len(self._parts) // 2, 0) + b"".join(self._encode_leaf())
             return BUCKET_HEADER.pack(0, 0) + page
         return BUCKET_HEADER.pack(self.finish_root(), 0)
 
     def finish_root(self) -> int:
         """Write the remaining items; return the root page."""
-        if self._items or not self._branches:
+        if self._parts or not self._branches:
             self._write_leaf()
         level = 0
         while True:
@@ -142,10 +144,10 @@ class _Tree:
         return self._branches[level + 1]
 
     def _write_leaf(self) -> None:
-        elements, data = self._encode_leaf()
-        number = self._writer.write_page(LEAF, len(self._items), elements, data)
-        first_key = self._items[0][0] if self._items else b""
-        self._items = []
+        content = [] if self._writer.is_counting else self._encode_leaf()
+        number = self._writer.write_page(LEAF, len(self._parts) // 2, self._bytes, content)
+        first_key = self._parts[0] if self._parts else b""
+        self._parts = []
         self._bytes = HEADER_BYTES
         if not self._branches:
             self._branches.append(_Level(self._writer))
@@ -158,17 +160,17 @@ class _Tree:
             self._add_above(level)
             self._rise(level + 1, *full)
 
-    def _encode_leaf(self) -> tuple[bytes, bytes]:
-        numbers: list[int] = []
-        parts: list[bytes] = []
-        position = len(self._items) * ELEMENT_BYTES
-        for key, value in self._items:
-            key_bytes, value_bytes = len(key), len(value)
-            numbers += (self._element_flags, position, key_bytes, value_bytes)
+    def _encode_leaf(self) -> list[bytes]:
+        parts = self._parts
+        numbers = [self._element_flags] * (2 * len(parts))  # of each item: flags, position, key size, value size
+        position = len(parts) // 2 * ELEMENT_BYTES
+        for at in range(0, len(parts), 2):
+            key_bytes, value_bytes = len(parts[at]), len(parts[at + 1])
+            numbers[2 * at + 1] = position
+            numbers[2 * at + 2] = key_bytes
+            numbers[2 * at + 3] = value_bytes
             position += key_bytes + value_bytes - ELEMENT_BYTES
-            parts.append(key)
-            parts.append(value)
-        return pack(f"<{len(numbers)}I", *numbers), b"".join(parts)
+        return [pack(f"<{len(numbers)}I", *numbers), *parts]
 
 
 class _Level:
@@ -220,5 +222,6 @@ class _Level:
         for key, number in entries:
             elements.append(pack("<IIQ", position, len(key), number))
             position += len(key) - ELEMENT_BYTES
-        page = self._writer.write_page(BRANCH, count, b"".join(elements), b"".join([key for key, _ in entries]))
+        content = b"".join(elements + [key for key, _ in entries])
+        page = self._writer.write_page(BRANCH, count, HEADER_BYTES + len(content), [content])
         return entries[0][0], page

@@ -47,7 +47,7 @@ class LogRemains:
     commit: int = 0  # the highest that the log records
     snapshots: set[tuple[int, int]] = field(default_factory=set)  # (term, index)
     faults: list[str] = field(default_factory=list)  # where it is damaged
-    is_end_damaged: bool = False  # no entry follows the last damage: nobody knows what was lost there
+    is_end_damaged: bool = False  # no entry follows the last damage: it is unknown what was lost there
 
     def entries_after(self, index: int) -> list[Entry]:
         return [entry for entry in self.entries if entry.index > index]

@@ -9,14 +9,17 @@ import pytest
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest
+from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, LeaseTimeToLiveRequest
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
+from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
 from tests.unit.event_loop import run
 from tests.unit.server.leases.test_renewer import View
+from tests.unit.state.apply.machine import open_machine
+from tests.unit.state.mvcc.test_deletion import fill
 
 
 async def confirmed() -> None:
@@ -58,3 +61,30 @@ def test_first_certain_then_caught_up_then_the_answer(tmp_path: Path) -> None:
         backend.close()
 
     run(scenario())
+
+
+def test_keys_are_not_listed_while_a_later_entry_has_deleted_half_of_them(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        view, tasks = View(), TaskOwner(lambda error: None)
+        view.is_leader, view.committed_index = True, 2
+        leadership_check = LeadershipCheck(view, confirm=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks)
+        apply_wait = ApplyWait(view, seconds_max=600.0)
+        primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
+        listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
+        while not apply_wait._waiting:
+            await asyncio.sleep(0)
+        view.applied_index, view.committed_index = 2, 3
+        apply_wait.advance(2)
+        entry = machine.entry(kinds.DELETE_RANGE, DeleteRangeRequest(key=b"0", range_end=b"1"))
+        while machine.applier.apply_entry(entry) is None:
+            await asyncio.sleep(0)
+        view.applied_index = 3
+        apply_wait.advance(3)
+
+        assert not (await listing).keys
+        await tasks.close()
+
+    with open_machine(tmp_path) as machine:
+        fill(machine)
+        machine.lessor.promote(0.0, 1.0)
+        run(scenario())

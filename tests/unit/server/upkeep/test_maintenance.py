@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import hashlib
 import os
+import resource
 import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -63,13 +65,39 @@ def test_a_snapshot_whose_child_process_dies_fails_alone(tmp_path: Path, monkeyp
     run(scenario())
 
 
-def test_a_snapshot_without_room_for_its_file_fails_alone(tmp_path: Path) -> None:
+def test_a_snapshot_without_a_free_descriptor_fails_alone(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_leader(tmp_path) as (maintenance, _):
+            limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+            with pytest.raises(EtcdError, match="^snapshot: "):
+                resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
+                try:
+                    await download(maintenance)
+                finally:
+                    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+            assert await download(maintenance)
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("ending", ["child", "client"])
+def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: str) -> None:
     async def scenario() -> None:
         async with open_leader(tmp_path) as (maintenance, member):
-            member.folders.snap.rmdir()
-            with pytest.raises(EtcdError, match="^snapshot: "):
-                await download(maintenance)
-            member.folders.snap.mkdir()
+            member.store.put(b"large", bytes(8 << 20))
+            member.backend.end_batch()
+            responses: Any = maintenance.snapshot()
+            await anext(responses)
+            job: Any = member.backend._jobs._jobs[0]
+            if ending == "client":
+                await responses.aclose()
+            else:
+                job._child.kill()
+                with pytest.raises(EtcdError, match="^export: "):
+                    async for _ in responses:
+                        pass
+
+            assert job._child.returncode == -signal.SIGKILL
 
     run(scenario())
 

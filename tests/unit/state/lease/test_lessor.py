@@ -12,6 +12,7 @@ from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTo
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.lease.lease import Lease, decode_lease, encode_lease_key
 from etcdkit.state.lease.lessor import Lessor, NotPrimary, minimum_ttl_seconds
+from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
@@ -104,7 +105,7 @@ def test_revoke_deletes_keys_in_order_in_one_revision(member: Member) -> None:
     for key in (b"b", b"a", b"c"):
         member.store.put(key, b"v", 5)
     member.store.record_changes = True
-    answer = member.lessor.apply_revoke(rpc_pb2.LeaseRevokeRequest(ID=5))
+    answer = run_steps(member.lessor.revoke_steps(5))
 
     assert (answer.revision, answer.body) == (5, b"")
     changes = member.store.take_changes()
@@ -114,13 +115,13 @@ def test_revoke_deletes_keys_in_order_in_one_revision(member: Member) -> None:
         (b"c", True, 5),
     ]
     with pytest.raises(LeaseNotFound):
-        member.lessor.revoke(5)
+        run_steps(member.lessor.revoke_steps(5))
     assert member.backend.get(buckets.LEASE, encode_lease_key(5)) is None
 
 
 def test_revoke_without_keys_leaves_the_revision(member: Member) -> None:
     member.grant(5, 60)
-    assert member.lessor.revoke(5) == 1
+    assert run_steps(member.lessor.revoke_steps(5)).revision == 1
 
 
 def test_keys_move_between_leases(member: Member) -> None:
@@ -173,7 +174,7 @@ def test_expired_lease_comes_again_until_it_is_revoked(member: Member) -> None:
     assert member.lessor.expired(114.0, 10) == [1]
     with pytest.raises(LeaseNotFound):
         member.lessor.renew(1, 114.0)
-    member.lessor.revoke(1)
+    run_steps(member.lessor.revoke_steps(1))
     assert member.lessor.expired(200.0, 10) == []
 
 
@@ -219,7 +220,7 @@ def test_restart_keeps_leases_and_their_keys(tmp_path: Path) -> None:
     member.grant(5, 60)
     member.grant(6, 60)
     member.store.put(b"a", b"", 5)
-    member.lessor.revoke(6)
+    run_steps(member.lessor.revoke_steps(6))
     member.restart()
     member.lessor.promote(0.0, 1.0)
 
@@ -227,7 +228,7 @@ def test_restart_keeps_leases_and_their_keys(tmp_path: Path) -> None:
     assert member.time_to_live(5, 0.0, keys=True) == rpc_pb2.LeaseTimeToLiveResponse(
         ID=5, TTL=61, grantedTTL=60, keys=[b"a"]
     )
-    assert member.lessor.revoke(5) == 3
+    assert run_steps(member.lessor.revoke_steps(5)).revision == 3
     member.close()
 
 

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from etcdkit.pb.rpc_pb2 import Compare
+from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.compare import holds
 from tests.unit.state.mvcc.store_on_disk import Leases, open_store
 
@@ -48,6 +49,6 @@ def test_holds(tmp_path: Path, expected: bool, fields: dict[str, Any]) -> None:
         store.put(b"a", b"2", 7)
         store.put(b"e", b"")
         store.put(b"d", b"")
-        store.delete_keys([b"d"])
+        run_steps(store.delete_keys_steps([b"d"]))
 
         assert holds(Compare(**fields), store.index, store.backend) is expected

@@ -81,8 +81,8 @@ def test_revoking_deletes_in_one_revision(tmp_path: Path) -> None:
         store.put(b"b", b"1")
         store.record_changes = True
 
-        assert store.delete_keys([b"a", b"b", b"gone"]).revision == 4
-        assert store.delete_keys([b"a"]).revision == 4
+        assert run_steps(store.delete_keys_steps([b"a", b"b", b"gone"])).revision == 4
+        assert run_steps(store.delete_keys_steps([b"a"])).revision == 4
 
         assert [(change.key, change.revision) for change in store.take_changes()] == [(b"a", 4), (b"b", 4)]
 

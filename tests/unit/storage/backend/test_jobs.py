@@ -66,7 +66,7 @@ def test_an_export_holds_exactly_the_entries_up_to_its_index(backend: Backend, t
     backend.commit_soon()
     backend.poll(0.0)
     writer.write(500)
-    job = backend.start_export(tmp_path / "db", is_hashed=True)
+    job = backend.start_export(tmp_path / "db")
     while job.index is None:
         backend.poll(0.0)
     expected, index = dict(writer.expected), writer.index
@@ -76,10 +76,7 @@ def test_an_export_holds_exactly_the_entries_up_to_its_index(backend: Backend, t
     with BoltReader(tmp_path / "db") as reader:
         assert {key: value for items in reader.iterate(b"key") for key, value in items} == expected
         assert reader.get(b"meta", b"consistent_index") == index.to_bytes(8, "big")
-    while not job.poll_hash():
-        backend.poll(0.0)
-    content = (tmp_path / "db").read_bytes()
-    assert (job.size, job.sha256) == (len(content), hashlib.sha256(content).digest())
+    assert job.size == (tmp_path / "db").stat().st_size
     writer.check()
     backend.flush()
     assert backend.committed_index == writer.index
@@ -326,3 +323,16 @@ def test_without_a_free_view_a_hash_fails_and_the_store_does_not(tmp_path: Path)
 
     assert backend.hash() == backend.hash()
     backend.close()
+
+
+def test_a_stream_gets_the_same_bytes_as_a_file_and_then_their_hash(backend: Backend, tmp_path: Path) -> None:
+    Writer(backend).write(5000)
+    drive(backend, backend.start_export(tmp_path / "db"))
+    near, far = os.pipe()
+    job = backend.start_export(far)
+    drive(backend, job)
+    os.close(far)
+
+    content = (tmp_path / "db").read_bytes()
+    with open(near, "rb") as stream:
+        assert (job.size, stream.read()) == (len(content), content + hashlib.sha256(content).digest())

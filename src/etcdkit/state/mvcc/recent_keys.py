@@ -1,0 +1,42 @@
+"""Recent keys: lists the keys that were created lately, or those that were deleted lately, with their revisions.
+
+Each page of a long list is read at the revision of the first page, and must count all keys after it. The index counts
+only the keys of the newest revision without a walk. Two of these lists give the difference to an older revision.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from typing import Final
+
+# To look at so many takes about 2 ms. At this size, the older half is dropped.
+KEYS_MAX: Final = 32_768
+
+
+class RecentKeys:
+    """Keys in the order of their revisions. A key may occur several times."""
+
+    __slots__ = ("complete_after", "_revisions", "_keys")
+
+    def __init__(self, revision: int = 0) -> None:
+        self.complete_after = revision  # Invariant: no key of a later revision is missing.
+        self._revisions: list[int] = []  # Invariant: never descending, and as long as `_keys`.
+        self._keys: list[bytes] = []
+
+    def add(self, key: bytes, revision: int) -> None:
+        if len(self._keys) == KEYS_MAX:
+            self.complete_after = self._revisions[KEYS_MAX // 2 - 1]
+            del self._revisions[: KEYS_MAX // 2]
+            del self._keys[: KEYS_MAX // 2]
+        self._revisions.append(revision)
+        self._keys.append(key)
+
+    def count_after(self, revision: int, start: bytes, end: bytes | None, limit: int) -> int | None:
+        """Count the keys of [start, end) that are newer than `revision`.
+
+        Return None if some were dropped, or if there are more than `limit` to look at.
+        """
+        first = bisect_right(self._revisions, revision)
+        if revision < self.complete_after or len(self._keys) - first > limit:
+            return None
+        return len([key for key in self._keys[first:] if start <= key and (end is None or key < end)])

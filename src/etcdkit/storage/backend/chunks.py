@@ -1,0 +1,31 @@
+"""Chunks of items: the two loops that run for each record when a whole store is read. They are compiled."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+# A chunk ends early if its values have this size.
+CHUNK_BYTES: Final = 1024 * 1024
+
+
+def take_chunk(items: Iterator[Any], size: int) -> list[tuple[bytes, bytes]]:
+    """Return up to `size` of the next (key, value), fewer if their values are large; none at the end."""
+    chunk: list[Any] = []  # with the exact type, mypyc would take each pair apart and build it again
+    chunk_bytes = 0
+    for item in items:
+        chunk.append(item)
+        value: bytes = item[1]
+        chunk_bytes += len(value)
+        if len(chunk) == size or chunk_bytes >= CHUNK_BYTES:
+            break
+    return chunk
+
+
+def join_chunk(chunk: list[tuple[bytes, bytes]]) -> bytes:
+    """Return key, value, key, value ... in one piece, for a hash."""
+    parts: list[bytes] = []
+    for key, value in chunk:
+        parts.append(key)
+        parts.append(value)
+    return b"".join(parts)
