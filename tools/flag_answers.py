@@ -21,7 +21,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from etcdkit.embed.settings.flag_table import FLAGS, Flag
+from etcdkit.embed.settings.flag_table import FLAGS, ServerFlag
 from etcdkit.embed.settings.flags import NUMBER_RANGES
 
 TABLE: Final = Path(__file__).resolve().parent.parent / "tests" / "compat" / "flag_answers.jsonl"
@@ -45,7 +45,7 @@ COMPANIONS: Final = {
 ASKING: Final = ("discovery", "discovery-srv")
 
 
-def odd_values(flag: Flag) -> tuple[str, ...]:
+def odd_values(flag: ServerFlag) -> tuple[str, ...]:
     if flag.name in ASKING:
         return ("",)
     if flag.is_boolean:
@@ -65,7 +65,7 @@ def main() -> None:
                 table.write(json.dumps(answer) + "\n")
 
 
-def ask_about(binary: str, flag: Flag) -> Iterator[dict[str, object]]:
+def ask_about(binary: str, flag: ServerFlag) -> Iterator[dict[str, object]]:
     """Yield an answer for each unusual value; none if this etcd does not have the flag."""
     for value in odd_values(flag):
         given = f"--{flag.name}={value} {COMPANIONS.get(flag.name, '')}".rstrip()

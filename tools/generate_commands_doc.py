@@ -19,7 +19,7 @@ REPOSITORY: Final = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(REPOSITORY))  # for the tests
 
 from etcdkit.cli.etcdctl import table as ctl  # noqa: E402
-from etcdkit.cli.etcdctl.flags import Flag, FlagError, FlagSet  # noqa: E402
+from etcdkit.cli.etcdctl.flags import CommandFlag, FlagError, FlagSet  # noqa: E402
 from etcdkit.cli.etcdctl.tree import Command, UnknownCommand, find  # noqa: E402
 from etcdkit.cli.etcdutl import table as utl  # noqa: E402
 from tests.compat import (  # noqa: E402
@@ -74,7 +74,7 @@ class Program:
     name: str
     root: Command
     root_flags: FlagSet
-    flags_of: Callable[[list[Command]], list[Flag]]
+    flags_of: Callable[[list[Command]], list[CommandFlag]]
     tests: Sequence[ModuleType]
 
     def count_lines(self) -> Counter[tuple[str, str]]:

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from etcdkit.embed.settings.flag_table import FLAGS, HARMLESS, LATER, REFUSED, SECTIONS, WORKS, Flag
+from etcdkit.embed.settings.flag_table import FLAGS, HARMLESS, LATER, REFUSED, SECTIONS, WORKS, ServerFlag
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "flags.md"
 
@@ -46,7 +46,7 @@ def page_text() -> str:
     return "".join(parts)
 
 
-def _row(flag: Flag) -> str:
+def _row(flag: ServerFlag) -> str:
     default = f"`{flag.shown_default}`" if flag.shown_default else ""
     note = f" *{flag.note}*" if flag.note else ""
     return f"| `--{flag.name}` | {default} | {flag.support} | {flag.help}{note} |\n".replace("'|'", "'\\|'")

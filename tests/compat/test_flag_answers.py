@@ -14,7 +14,7 @@ from typing import Any, Final
 import pytest
 
 from etcdkit.base.log import close_logger
-from etcdkit.cli.etcd.start import Exit, Prepared, prepare
+from etcdkit.cli.etcd.start import EarlyExit, Prepared, prepare
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.tls import MemberTls
 from tools.flag_answers import TABLE, find_reason
@@ -48,7 +48,7 @@ def answer_to(given: str) -> tuple[int, str]:
     """Return the exit code of a command line, 0 if it would start, and the reason if that is not in the log."""
     try:
         prepared = prepare(["etcd", *given.split()], {})
-    except Exit as ended:
+    except EarlyExit as ended:
         return ended.code, ""
     try:
         asyncio.run(read_certificates(prepared))

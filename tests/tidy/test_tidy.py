@@ -10,6 +10,7 @@ import re
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -45,6 +46,14 @@ def test_no_function_is_longer_than_a_screen() -> None:
     grown = {name: size for name, size in find_long_functions().items() if size > known.get(name, FUNCTION_LINES_MAX)}
 
     assert not grown, f"more than {FUNCTION_LINES_MAX} lines of code: the parent branches, the leaves compute"
+
+
+def test_a_class_name_means_one_thing() -> None:
+    """The client is left out: it has its own side of etcd's nouns, such as `Lease`, with and without `await`."""
+    files = [path for path in source_files() if not name_of(path).startswith("client/")]
+    names = Counter(name for path in files for name in re.findall(r"^class ([A-Z]\w*)", path.read_text(), re.MULTILINE))
+
+    assert not [name for name, count in names.items() if count > 1], "say in the name what is different"
 
 
 def test_every_source_file_has_its_test_file() -> None:

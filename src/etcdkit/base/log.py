@@ -28,7 +28,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from etcdkit.base.duration import format_duration
-from etcdkit.base.log_output import LogPipe, Rotation, open_outputs
+from etcdkit.base.log_output import LogPipe, LogRotation, open_outputs
 
 DEBUG: Final = logging.DEBUG
 INFO: Final = logging.INFO
@@ -89,7 +89,7 @@ def build_logger(
     *,
     level: str = "info",
     outputs: Sequence[str] = ("default",),
-    rotation: Rotation | None = None,
+    rotation: LogRotation | None = None,
     is_json: bool = True,
 ) -> logging.Logger:
     """Return a logger that writes to `outputs`, as JSON or in zap's console format. Close it with `close_logger`.

@@ -19,9 +19,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Protocol
 
-from etcdkit.base.log_rotation import RotatingFile, Rotation
+from etcdkit.base.log_rotation import LogRotation, RotatingFile
 
-__all__ = ["JournalOutput", "LogPipe", "Output", "Rotation", "StreamOutput", "open_outputs"]
+__all__ = ["JournalOutput", "LogPipe", "Output", "LogRotation", "StreamOutput", "open_outputs"]
 
 DEFAULT_OUTPUT: Final = "default"
 JOURNAL_OUTPUT: Final = "systemd/journal"
@@ -86,7 +86,7 @@ class LogOutputError(OSError):
     """An output of `--log-outputs` cannot be used; `str()` is etcd's text."""
 
 
-def open_outputs(names: Sequence[str], rotation: Rotation | None = None) -> list[Output]:
+def open_outputs(names: Sequence[str], rotation: LogRotation | None = None) -> list[Output]:
     """Open the outputs of `--log-outputs`."""
     if DEFAULT_OUTPUT in names and len(names) > 1:
         raise LogOutputError(f'multi logoutput for "{DEFAULT_OUTPUT}" is not supported yet')
@@ -109,7 +109,7 @@ def check_is_single_file(names: Sequence[str]) -> None:
         raise LogOutputError("--log-outputs requires a single file path when --log-rotate-config-json is defined")
 
 
-def _open_output(name: str, rotation: Rotation | None) -> Output:
+def _open_output(name: str, rotation: LogRotation | None) -> Output:
     if name in (DEFAULT_OUTPUT, "stderr"):
         return StreamOutput(STDERR)
     if name == "stdout":

@@ -30,7 +30,7 @@ _STAMP: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.(\d{3})", re.ASCI
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rotation:
+class LogRotation:
     max_size_megabytes: int = MAX_SIZE_MEGABYTES_DEFAULT  # 0: the default
     max_age_days: int = 0  # 0: kept for ever
     max_backups: int = 0  # 0: all
@@ -41,7 +41,7 @@ class Rotation:
 class RotatingFile:
     """The current file, and the old ones."""
 
-    def __init__(self, path: Path, rotation: Rotation, wall: Callable[[], float] = time.time) -> None:
+    def __init__(self, path: Path, rotation: LogRotation, wall: Callable[[], float] = time.time) -> None:
         self._path = path
         self._rotation = rotation
         self._wall = wall

@@ -21,7 +21,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.flags import STRINGS, Flag, FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.etcdctl.flags import STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.etcdctl.tree import Command, UnknownCommand, find
 
 WITHOUT_DESCRIPTIONS: Final = "__completeNoDesc"
@@ -32,7 +32,7 @@ _NAMES: Final = {FILE_NAMES: "ShellCompDirectiveDefault", NO_FILE_NAMES: "ShellC
 # Words with their descriptions.
 Choices = list[tuple[str, str]]
 # Returns the flags that a command (the last of the path) has from its groups and from the program.
-InheritedFlags = Callable[[list[Command]], Sequence[Flag]]
+InheritedFlags = Callable[[list[Command]], Sequence[CommandFlag]]
 
 
 def print_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence[str]) -> None:
@@ -68,7 +68,7 @@ def find_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence
     return choices, NO_FILE_NAMES if offered else FILE_NAMES
 
 
-def _by_name(flags: Sequence[Flag]) -> list[Flag]:
+def _by_name(flags: Sequence[CommandFlag]) -> list[CommandFlag]:
     return sorted(flags, key=lambda flag: flag.name)
 
 
@@ -91,14 +91,16 @@ def _explained(root: Command, root_flags: FlagSet, words: Sequence[str]) -> Choi
         return []
 
 
-def _flag_choices(typed: str, flags: Sequence[Flag], given: ParsedFlags, command: Command) -> tuple[Choices, str]:
+def _flag_choices(
+    typed: str, flags: Sequence[CommandFlag], given: ParsedFlags, command: Command
+) -> tuple[Choices, str]:
     if "=" in typed:
         return [], FILE_NAMES
     required = _flag_names(typed, flags, given, command.required)
     return required or _flag_names(typed, flags, given, [flag.name for flag in flags]), NO_FILE_NAMES
 
 
-def _flag_names(typed: str, flags: Sequence[Flag], given: ParsedFlags, names: Sequence[str]) -> Choices:
+def _flag_names(typed: str, flags: Sequence[CommandFlag], given: ParsedFlags, names: Sequence[str]) -> Choices:
     """Return the forms of those flags that may still be given. Lists may be given again."""
     left = [flag for flag in flags if flag.name in names and (flag.kind == STRINGS or not given.is_given(flag.name))]
     forms = [

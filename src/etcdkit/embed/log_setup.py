@@ -7,7 +7,7 @@ import logging
 from typing import Any, Final
 
 from etcdkit.base.log import UnknownLevel, build_logger
-from etcdkit.base.log_output import DEFAULT_OUTPUT, JOURNAL_OUTPUT, LogOutputError, Rotation, check_is_single_file
+from etcdkit.base.log_output import DEFAULT_OUTPUT, JOURNAL_OUTPUT, LogOutputError, LogRotation, check_is_single_file
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import ConfigError
 
@@ -43,12 +43,12 @@ def build_configured_logger(config: Config) -> logging.Logger:
         raise ConfigError(str(error)) from None
 
 
-def _read_rotation(config: Config) -> Rotation | None:
+def _read_rotation(config: Config) -> LogRotation | None:
     if not config.enable_log_rotation:
         return None
     check_is_single_file(config.log_outputs)
     settings = _load_rotation(config.log_rotation_config_json)
-    return Rotation(
+    return LogRotation(
         max_size_megabytes=max(0, settings.get("maxsize", 0)),
         max_age_days=max(0, settings.get("maxage", 0)),
         max_backups=max(0, settings.get("maxbackups", 0)),

@@ -15,7 +15,7 @@ from etcdkit.server.metrics.source import (
     MetricsSource,
 )
 from etcdkit.server.server import Server
-from etcdkit.transport.peer.counters import Counters, Observation
+from etcdkit.transport.peer.counters import Observation, PeerCounters
 
 # etcd's names for writes to the v2 store -> those of our statistics.
 V2_WRITES: Final = {
@@ -113,7 +113,7 @@ def _refresh_disk(source: MetricsSource, server: Server) -> None:
         source.snap_save_total_duration_seconds.observe(encoding + writing)
 
 
-def _refresh_network(source: MetricsSource, counters: Counters, local: str) -> None:
+def _refresh_network(source: MetricsSource, counters: PeerCounters, local: str) -> None:
     source.active_peers = {(local, format_id(peer)): count for peer, count in counters.active.items()}
     source.disconnected_peers_total = {(local, format_id(peer)): count for peer, count in counters.disconnected.items()}
     source.peer_sent_bytes_total = _by_peer(counters.sent_bytes)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from starlette.routing import BaseRoute
 
-from etcdkit.api.v2.access import Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.app import v2_routes
 from etcdkit.api.v2.auth import AuthHandler
 from etcdkit.api.v2.auth_store import AuthStoreV2
@@ -35,7 +35,7 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V
         return V2Api()
     v2store = server.state.v2store
     auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log)
-    access = Access(auth, server.log, are_names_users=config.client_cert_auth)
+    access = V2Access(auth, server.log, are_names_users=config.client_cert_auth)
     members = MembersHandler(
         server.membership,
         server.cluster.reconfiguration,

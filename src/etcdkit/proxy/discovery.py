@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, Target
+from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, join_host_port, probe
 from etcdkit.transport.tls.credentials import TlsFilesError
@@ -41,7 +41,7 @@ class Discovered:
 
     __slots__ = ("scheme", "target")
 
-    def __init__(self, scheme: str, target: Target) -> None:
+    def __init__(self, scheme: str, target: SrvTarget) -> None:
         self.scheme = scheme
         self.target = target
 

@@ -46,7 +46,7 @@ from etcdkit.raft.raft import Raft
 from etcdkit.raft.ready import Ready, SoftState, make_append, make_append_resp, make_apply, make_apply_resp
 from etcdkit.raft.reconfiguration import apply_conf_change
 from etcdkit.raft.startup import bootstrap, start
-from etcdkit.raft.status import BasicStatus, Status, basic_status_of, status_of
+from etcdkit.raft.status import BasicStatus, FullStatus, basic_status_of, status_of
 from etcdkit.raft.step import step
 from etcdkit.raft.ticks import tick
 
@@ -254,7 +254,7 @@ class RawNode:
         """Return the state of this node, cheaply."""
         return basic_status_of(self._raft)
 
-    def status(self) -> Status:
+    def status(self) -> FullStatus:
         """Return the state of this node with the configuration and, on a leader, the progress of all members."""
         return status_of(self._raft)
 

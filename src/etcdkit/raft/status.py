@@ -49,7 +49,7 @@ class BasicStatus:
         return HardState(self.term, self.vote, self.commit)
 
 
-class Status(BasicStatus):
+class FullStatus(BasicStatus):
     """A BasicStatus with the configuration; `progress` is empty on all nodes but the leader."""
 
     __slots__ = ("membership", "progress")
@@ -66,5 +66,5 @@ def basic_status_of(raft: Raft) -> BasicStatus:
     return BasicStatus(raft)
 
 
-def status_of(raft: Raft) -> Status:
-    return Status(raft)
+def status_of(raft: Raft) -> FullStatus:
+    return FullStatus(raft)

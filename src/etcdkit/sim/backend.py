@@ -66,7 +66,7 @@ class Database:
         return [table.copy() for table in self.tables]
 
 
-class Job(Protocol):
+class VirtualJob(Protocol):
     """See sim.backend_jobs."""
 
     def step(self) -> bool: ...
@@ -107,7 +107,7 @@ class VirtualBackend:
         self._commit_seconds = commit_seconds
         self._congested_steps = congested_steps  # congested from this number of uncommitted writes on
         self._on_replaced = on_replaced
-        self._jobs: list[Job] = []
+        self._jobs: list[VirtualJob] = []
         self._hangs_until = 0.0
         self.now = 0.0  # time of the last poll
         self._error: BaseException | None = None
@@ -250,7 +250,7 @@ class VirtualBackend:
         if self._error is None:
             self.flush()
 
-    def add_job(self, job: Job) -> None:
+    def add_job(self, job: VirtualJob) -> None:
         self._jobs.append(job)
 
     def replace(self, database: Database) -> None:

@@ -22,15 +22,15 @@ from etcdkit.sim.requests import (
     UNKNOWN,
     VALUE,
     VERSION,
-    Alarm,
+    AlarmCall,
     AuthChange,
+    ClientOperation,
     Compact,
     Compare,
     Delete,
     Item,
     LeaseGrant,
     LeaseRevoke,
-    Operation,
     Put,
     Range,
     Renew,
@@ -80,9 +80,9 @@ class SimulatedClient:
         trace: Trace,
         rng: random.Random,
         settings: Settings,
-        operations: list[Operation],
+        operations: list[ClientOperation],
         *,
-        ask: Callable[[int, Operation], bool],
+        ask: Callable[[int, ClientOperation], bool],
         choose_member: Callable[[random.Random], int],
     ) -> None:
         self.number = number
@@ -100,7 +100,7 @@ class SimulatedClient:
         self._leases: list[int] = []  # those that it asked for
         self._is_keeper = settings.lease_share > 0 and settings.has_lease_keepers and number % 3 == 1
         self._setup = list(SETUP) if number == 0 and settings.auth_share else []  # steps that are not confirmed yet
-        self.waiting: Operation | None = None  # the operation without an answer
+        self.waiting: ClientOperation | None = None  # the operation without an answer
         self._patience: ScheduledCall | None = None
         self.is_stopped = False
 
@@ -120,11 +120,11 @@ class SimulatedClient:
         if not self.is_stopped:
             self.request(self._choose_request())
 
-    def request(self, request: Request) -> Operation:
+    def request(self, request: Request) -> ClientOperation:
         """Send a request now."""
         if self._rng.random() < 0.05 and not self._is_keeper:
             self.member = self._choose_member(self._rng)
-        operation = Operation(
+        operation = ClientOperation(
             len(self._operations) + 1,
             self.number,
             request,
@@ -144,24 +144,24 @@ class SimulatedClient:
     def _latency(self) -> float:
         return self._rng.random() * CLIENT_SECONDS_MAX
 
-    def _send(self, operation: Operation) -> None:
+    def _send(self, operation: ClientOperation) -> None:
         if operation is self.waiting and not self._ask(self.member, operation):
             self._finish(operation, REFUSED)
             self.member = self._choose_member(self._rng)
 
     # -- results
 
-    def take_result(self, operation: Operation, result: Result) -> None:
+    def take_result(self, operation: ClientOperation, result: Result) -> None:
         """Receive the member's result, after the network's latency."""
         self._schedule.call_later(self._latency(), self._take_result, operation, result)
 
-    def give_up(self, operation: Operation) -> None:
+    def give_up(self, operation: ClientOperation) -> None:
         """End the wait for an answer: the outcome is unknown."""
         if operation is self.waiting:
             self._finish(operation, UNKNOWN)
             self.member = self._choose_member(self._rng)
 
-    def _take_result(self, operation: Operation, result: Result) -> None:
+    def _take_result(self, operation: ClientOperation, result: Result) -> None:
         if operation is not self.waiting:
             return
         if isinstance(result, EtcdError):
@@ -177,7 +177,9 @@ class SimulatedClient:
         self._finish(operation, OK, result.revision, operation.response)
         self._learn(operation)
 
-    def _finish(self, operation: Operation, outcome: str, revision: int = 0, response: tuple[object, ...] = ()) -> None:
+    def _finish(
+        self, operation: ClientOperation, outcome: str, revision: int = 0, response: tuple[object, ...] = ()
+    ) -> None:
         operation.answered_at = self._schedule.now
         operation.finish(self._schedule.number, outcome, revision, response)
         self._trace.add(
@@ -189,7 +191,7 @@ class SimulatedClient:
         if not self.is_stopped:
             self._think()
 
-    def _learn(self, operation: Operation) -> None:
+    def _learn(self, operation: ClientOperation) -> None:
         self._revision = max(self._revision, operation.revision)
         if self._setup and operation.request == self._setup[0]:
             del self._setup[0]
@@ -217,7 +219,7 @@ class SimulatedClient:
         if self._settings.lease_share and rng.random() < self._settings.lease_share:
             return self._lease_request()
         if self._settings.alarm_share and rng.random() < self._settings.alarm_share:
-            return Alarm(is_raised=rng.random() < 0.3)
+            return AlarmCall(is_raised=rng.random() < 0.3)
         if self._settings.v2_share and rng.random() < self._settings.v2_share:
             return self._v2_request()
         if rng.random() < self._settings.compaction_share:

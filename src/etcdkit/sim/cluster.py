@@ -24,8 +24,8 @@ from etcdkit.sim.disk import CLUSTER_ID, Disk, fresh_disk
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.http import Application, HttpNetwork
 from etcdkit.sim.network import Network
-from etcdkit.sim.process import Process
-from etcdkit.sim.requests import Operation
+from etcdkit.sim.process import SimulatedProcess
+from etcdkit.sim.requests import ClientOperation
 from etcdkit.sim.settings import Settings
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.watch_client import WatchClient
@@ -42,7 +42,7 @@ LOOK_SECONDS = 0.3
 T = TypeVar("T")
 
 
-class Cluster:
+class SimulatedCluster:
     """See the top of the file."""
 
     def __init__(
@@ -54,11 +54,11 @@ class Cluster:
         self.trace = trace
         self.history = SharedHistory(lambda: schedule.now)
         self.network = Network(schedule, trace, random.Random(rng.random()), settings, self.find)
-        self.operations: list[Operation] = []
+        self.operations: list[ClientOperation] = []
         self.clients: list[SimulatedClient] = []
         self.watchers: list[WatchClient] = []
         self.disks: dict[int, Disk] = {}
-        self.processes: dict[int, Process] = {}
+        self.processes: dict[int, SimulatedProcess] = {}
         self.removed: set[int] = set()
         self._absent_urls: set[str] = set()  # of members that were added and never start
         # Mean delays before a member that died by itself restarts; one of them is drawn.
@@ -112,7 +112,7 @@ class Cluster:
         if member.id != len(self.disks):
             self.trace.names[member.id] = len(self.disks)
 
-    def find(self, member: int) -> Process | None:
+    def find(self, member: int) -> SimulatedProcess | None:
         return self.processes.get(member)
 
     def _find_application(self, host: str) -> tuple[int, tuple[ProcessLoop, Application] | None]:
@@ -120,11 +120,11 @@ class Cluster:
         process = self.processes.get(member)
         return member, None if process is None else (process.loop, process.application)
 
-    def running(self) -> Iterator[Process]:
+    def running(self) -> Iterator[SimulatedProcess]:
         """Yield the processes that are neither paused nor dead, by id."""
         return (process for _, process in sorted(self.processes.items()) if process.loop.is_alive)
 
-    def leader(self) -> Process | None:
+    def leader(self) -> SimulatedProcess | None:
         """Return the leader of the newest term among the running members."""
         leaders = [process for process in self.running() if process.server.raft_core.role == LEADER]
         return max(leaders, key=lambda process: process.server.raft.term, default=None)
@@ -135,7 +135,7 @@ class Cluster:
             return
         self._incarnations += 1
         disk = self.disks[member]
-        process = Process(
+        process = SimulatedProcess(
             self._context, member, self._incarnations, disk, random.Random(self.rng.random()), self._on_exit
         )
         recovered = process.server.recovered
@@ -177,7 +177,7 @@ class Cluster:
                 del self._streams[stream]
                 watcher.lose(stream)
 
-    def _on_exit(self, process: Process) -> None:
+    def _on_exit(self, process: SimulatedProcess) -> None:
         """A process ended: stopped, removed, or killed in the middle of a write."""
         member = process.member_id
         if self.processes.get(member) is not process:
@@ -194,7 +194,7 @@ class Cluster:
 
     def ask_member(
         self,
-        member: Process,
+        member: SimulatedProcess,
         what: str,
         request: Callable[[], Awaitable[T]],
         is_right: Callable[[T], bool] = lambda result: True,
@@ -214,7 +214,7 @@ class Cluster:
         self.trace.add(member.member_id, "propose", what)
         member.loop.enter(lambda: member.loop.create_task(work()))
 
-    def add_member(self, through: Process, *, is_learner: bool, is_absent: bool = False) -> None:
+    def add_member(self, through: SimulatedProcess, *, is_learner: bool, is_absent: bool = False) -> None:
         """Add a member. It starts once it is in the configuration: see `_start_added`; but an absent one never does."""
         url = self._make_url()
         if is_absent:
@@ -227,7 +227,7 @@ class Cluster:
             lambda result: result[0] in result[1],
         )
 
-    def promote_member(self, through: Process, learner: int) -> None:
+    def promote_member(self, through: SimulatedProcess, learner: int) -> None:
         """Promote a learner. It must have run by then: only one that has most of the log is promoted."""
         changes = through.server.cluster.reconfiguration
         self.ask_member(
@@ -237,7 +237,7 @@ class Cluster:
             lambda members: learner in self.disks and learner in [m.id for m in members if not m.is_learner],
         )
 
-    def remove_member(self, through: Process, member: int) -> None:
+    def remove_member(self, through: SimulatedProcess, member: int) -> None:
         changes = through.server.cluster.reconfiguration
         self.ask_member(
             through,
@@ -270,7 +270,7 @@ class Cluster:
 
     # -- clients
 
-    def ask(self, member: int, operation: Operation) -> bool:
+    def ask(self, member: int, operation: ClientOperation) -> bool:
         """Send an operation to a member; return False if the member is down."""
         process = self.processes.get(member)
         if process is None:
@@ -281,7 +281,7 @@ class Cluster:
     def choose_member(self, rng: random.Random) -> int:
         return rng.choice(sorted(self.processes) or sorted(self.disks))
 
-    def connect(self, watcher: WatchClient, rng: random.Random) -> Process | None:
+    def connect(self, watcher: WatchClient, rng: random.Random) -> SimulatedProcess | None:
         """Give a watching client a member and a new stream; return None if no member runs."""
         processes = list(self.running())
         if not processes:

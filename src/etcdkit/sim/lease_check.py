@@ -13,13 +13,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.sim.requests import OK, LeaseGrant, LeaseRevoke, Operation, Renew
+from etcdkit.sim.requests import OK, ClientOperation, LeaseGrant, LeaseRevoke, Renew
 
 ELECTION_SECONDS: Final = 1.0
 NOT_FOUND: Final = ("error", "LeaseNotFound")
 
 
-def check_leases(operations: Sequence[Operation], expired_at: Mapping[int, float], *, skew: float) -> list[str]:
+def check_leases(operations: Sequence[ClientOperation], expired_at: Mapping[int, float], *, skew: float) -> list[str]:
     """Return the faults.
 
     `expired_at`: when a leader ended a lease, by its id. `skew`: how much faster or slower than virtual time a clock
@@ -41,7 +41,9 @@ def check_leases(operations: Sequence[Operation], expired_at: Mapping[int, float
     return faults + _find_forgotten(operations, confirmed, skew)
 
 
-def _find_forgotten(operations: Sequence[Operation], confirmed: Sequence[Operation], skew: float) -> list[str]:
+def _find_forgotten(
+    operations: Sequence[ClientOperation], confirmed: Sequence[ClientOperation], skew: float
+) -> list[str]:
     """Return the renewals that were refused although the time of the lease was not over."""
     asked = {op.request.lease for op in operations if isinstance(op.request, LeaseRevoke)}
     faults = []

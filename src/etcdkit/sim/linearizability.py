@@ -24,10 +24,10 @@ from collections.abc import Iterable, Sequence
 
 from etcdkit.sim.auth_model import AUTH_ERRORS
 from etcdkit.sim.model import Model, read_items
-from etcdkit.sim.requests import OK, REFUSED, Compact, LeaseRevoke, Operation, OwnRequest, Range, Renew, Response
+from etcdkit.sim.requests import OK, REFUSED, ClientOperation, Compact, LeaseRevoke, OwnRequest, Range, Renew, Response
 
 
-def check_history(operations: Sequence[Operation], order: Iterable[int | OwnRequest]) -> list[str]:
+def check_history(operations: Sequence[ClientOperation], order: Iterable[int | OwnRequest]) -> list[str]:
     """Return the faults of a history. `order` holds the numbers of the applied operations, in log order.
 
     Among them are requests that members made themselves.
@@ -38,7 +38,7 @@ def check_history(operations: Sequence[Operation], order: Iterable[int | OwnRequ
 class HistoryCheck:
     """One check. Afterwards `model` holds the state after the last write, to check watches and final states."""
 
-    def __init__(self, operations: Sequence[Operation], *, kept_seconds: float = 0.0) -> None:
+    def __init__(self, operations: Sequence[ClientOperation], *, kept_seconds: float = 0.0) -> None:
         """`kept_seconds`: how old a revision must be before a leader compacts it by itself."""
         self.model = Model()
         self._kept_seconds = kept_seconds
@@ -96,13 +96,13 @@ class HistoryCheck:
         if operation.outcome == OK:
             self._compare(operation, self.model.revision, response)
 
-    def _compare(self, operation: Operation, revision: int, response: Response) -> None:
+    def _compare(self, operation: ClientOperation, revision: int, response: Response) -> None:
         if operation.response != response:
             self.faults.append(f"wrong answer, expected {response} at {revision}: {operation}")
         elif operation.revision != revision and response[0] != "error":
             self.faults.append(f"wrong revision, expected {revision}: {operation}")
 
-    def _check_outcome(self, operation: Operation) -> None:
+    def _check_outcome(self, operation: ClientOperation) -> None:
         is_written = operation.number in self._written
         if operation.is_read:
             if operation.outcome == OK:
@@ -112,7 +112,7 @@ class HistoryCheck:
         elif operation.outcome == REFUSED and is_written:
             self.faults.append(f"refused and done: {operation}")
 
-    def _check_read(self, operation: Operation) -> None:
+    def _check_read(self, operation: ClientOperation) -> None:
         request = operation.request
         if isinstance(request, Renew):
             return  # see sim.lease_check
@@ -129,7 +129,7 @@ class HistoryCheck:
                 ("found", read_items(self.model.history[at], request.key, request.end)),
             )
 
-    def _check_refused_read(self, operation: Operation, request: Range) -> None:
+    def _check_refused_read(self, operation: ClientOperation, request: Range) -> None:
         """Check that the read was refused for a reason: its revision is compacted, or does not exist yet."""
         kind = operation.response[1]
         if kind == "Compacted" and 0 < request.revision < self.model.compacted:
@@ -144,7 +144,7 @@ class HistoryCheck:
 
     def _check_real_time(self) -> None:
         """Go through requests and answers by time. `floor` is the newest revision that any client has seen."""
-        moments: list[tuple[int, int, Operation]] = []
+        moments: list[tuple[int, int, ClientOperation]] = []
         for operation in self._operations.values():
             moments.append((operation.invoked, 0, operation))
             if operation.outcome == OK and operation.response[0] != "error":
@@ -165,13 +165,13 @@ class HistoryCheck:
                 if self._places.get(operation.number, last_place + 1) <= last_place:
                     self.faults.append(f"done before something that was over when it was asked for: {operation}")
 
-    def _check_not_older(self, operation: Operation, floor: int) -> None:
+    def _check_not_older(self, operation: ClientOperation, floor: int) -> None:
         request = operation.request
         if isinstance(request, Renew) or (isinstance(request, Range) and request.is_serializable):
             return
         if operation.revision < floor:
             self.faults.append(f"old: revision {floor} had been told before it was asked: {operation}")
 
-    def _check_not_before_asked(self, operation: Operation, floor: int) -> None:
+    def _check_not_before_asked(self, operation: ClientOperation, floor: int) -> None:
         if operation.number in self._changed and self._written[operation.number] <= floor:
             self.faults.append(f"seen before it was asked for: somebody was told of revision {floor}: {operation}")

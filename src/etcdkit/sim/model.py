@@ -13,7 +13,7 @@ from etcdkit.sim.requests import (
     ALL_KEYS,
     MOD_REVISION,
     VERSION,
-    Alarm,
+    AlarmCall,
     AuthChange,
     Compact,
     Compare,
@@ -60,7 +60,7 @@ class Model:
         refusal = self._check_keys(request, login)
         if refusal:
             return ("error", refusal)
-        if isinstance(request, Alarm):
+        if isinstance(request, AlarmCall):
             self.is_full = request.is_raised
             return ("ok",)
         if isinstance(request, AuthChange):

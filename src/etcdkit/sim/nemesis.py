@@ -8,8 +8,8 @@ from __future__ import annotations
 import random
 from typing import Final
 
-from etcdkit.sim.cluster import Cluster
-from etcdkit.sim.process import Process
+from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.settings import (
     CAMPAIGN,
     CRASH,
@@ -33,7 +33,7 @@ STORM_LOSS: Final = 0.4
 class Nemesis:
     """See the top of the file."""
 
-    def __init__(self, cluster: Cluster, rng: random.Random) -> None:
+    def __init__(self, cluster: SimulatedCluster, rng: random.Random) -> None:
         self._cluster = cluster
         self._rng = rng
         self._is_stopped = False
@@ -95,7 +95,7 @@ class Nemesis:
         elif kind == CAMPAIGN:
             self._campaign()
 
-    def _victim(self) -> Process | None:
+    def _victim(self) -> SimulatedProcess | None:
         """Return a running member, the leader more often than others."""
         leader = self._cluster.leader()
         if leader is not None and self._rng.random() < 0.4:
@@ -131,7 +131,7 @@ class Nemesis:
         if self._rng.random() < 0.5:
             self._cluster.schedule.call_later(self._later(0.4), self._cut_power, victim)
 
-    def _cut_power(self, victim: Process) -> None:
+    def _cut_power(self, victim: SimulatedProcess) -> None:
         cluster, member = self._cluster, victim.member_id
         if not self._is_stopped and cluster.find(member) not in (None, victim):
             cluster.crash(member, power=True)
@@ -173,7 +173,7 @@ class Nemesis:
             victim.loop.pause()
             self._cluster.schedule.call_later(self._later(1.5), self._resume, victim)
 
-    def _resume(self, victim: Process) -> None:
+    def _resume(self, victim: SimulatedProcess) -> None:
         self._cluster.trace.add(victim.member_id, "resume")
         victim.loop.resume()
 
@@ -184,7 +184,7 @@ class Nemesis:
             self._cluster.trace.add(victim.member_id, "slow", f"{victim.sync_factor}")
             self._cluster.schedule.call_later(self._later(1.5), self._speed_up, victim)
 
-    def _speed_up(self, victim: Process) -> None:
+    def _speed_up(self, victim: SimulatedProcess) -> None:
         victim.sync_factor = 1.0
 
     def _hang(self) -> None:
@@ -209,7 +209,7 @@ class Nemesis:
         for process in self._rng.sample(running, min(len(running), self._rng.randrange(1, 3))):
             self._start_election(process)
 
-    def _start_election(self, process: Process) -> None:
+    def _start_election(self, process: SimulatedProcess) -> None:
         self._cluster.trace.add(process.member_id, "campaign")
         process.server.raft.campaign()
         process.server.raft_loop.schedule()

@@ -31,7 +31,7 @@ from etcdkit.sim.disk import CLUSTER_ID, Disk
 from etcdkit.sim.disk_queue import DiskQueue
 from etcdkit.sim.http import Application
 from etcdkit.sim.peers import VirtualPeers
-from etcdkit.sim.requests import Operation, Put, Range, Renew, V2Call, to_proposal, to_request_v2
+from etcdkit.sim.requests import ClientOperation, Put, Range, Renew, V2Call, to_proposal, to_request_v2
 from etcdkit.sim.server import ObservedServer
 from etcdkit.sim.wal import VirtualSnapshotter, VirtualWal
 from etcdkit.sim.watches import WatchStreams
@@ -48,7 +48,7 @@ TXN_OPS_MAX: Final = 128
 SILENT_LOG: Final = logging.Logger("simulator", logging.CRITICAL + 1)
 
 
-class Process:
+class SimulatedProcess:
     """See the top of the file. `incarnation` is the number of this process in the run: a restart gets a new one."""
 
     def __init__(
@@ -58,7 +58,7 @@ class Process:
         incarnation: int,
         disk: Disk,
         rng: random.Random,
-        on_exit: Callable[[Process], None],
+        on_exit: Callable[[SimulatedProcess], None],
     ) -> None:
         self.member_id = member_id
         self.incarnation = incarnation
@@ -209,11 +209,11 @@ class Process:
 
     # -- clients
 
-    def submit(self, operation: Operation) -> None:
+    def submit(self, operation: ClientOperation) -> None:
         """Take a client's request; the result goes to `on_result` with the operation number."""
         self.loop.enter(self.server.raft_loop.guard, lambda: self._submit(operation))
 
-    def _submit(self, operation: Operation) -> None:
+    def _submit(self, operation: ClientOperation) -> None:
         number, service = operation.number, self.server.service
         auth = self.server.auth
         auth_info = AuthInfo(operation.user, auth.revision) if auth.is_enabled else None

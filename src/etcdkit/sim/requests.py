@@ -2,7 +2,7 @@
 
 Requests are small frozen records, so that the model and the checker need no protobuf. `to_proposal` makes the service's
 message from a request, `read_answer` makes a tuple that can be compared from the service's answer. A history is a list
-of `Operation`s.
+of `ClientOperation`s.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class Renew:
 
 
 @dataclass(frozen=True, slots=True)
-class Alarm:
+class AlarmCall:
     """Raise or disarm the alarm NOSPACE: as long as it is raised, nothing may grow."""
 
     is_raised: bool
@@ -134,13 +134,13 @@ class AuthChange:
     key: bytes = b""
 
 
-Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | Renew | Alarm | AuthChange
+Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | Renew | AlarmCall | AuthChange
 Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): nobody
 Response = tuple[Any, ...]  # see `read_answer`
 Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
 
 
-class Operation:
+class ClientOperation:
     """One request of one client. Times are event numbers: they order everything that happens in a run."""
 
     __slots__ = (
@@ -187,7 +187,7 @@ class Operation:
         """Reads never enter the log."""
         return isinstance(self.request, Range | Renew)
 
-    def finish(self, now: int, outcome: str, revision: int = 0, response: Response = ()) -> Operation:
+    def finish(self, now: int, outcome: str, revision: int = 0, response: Response = ()) -> ClientOperation:
         self.returned = now
         self.outcome = outcome
         self.revision = revision
@@ -212,7 +212,7 @@ def to_proposal(request: Request) -> tuple[int, Any]:
         return kinds.LEASE_GRANT, rpc_pb2.LeaseGrantRequest(ID=request.lease, TTL=request.ttl)
     if isinstance(request, LeaseRevoke):
         return kinds.LEASE_REVOKE, rpc_pb2.LeaseRevokeRequest(ID=request.lease)
-    if isinstance(request, Alarm):
+    if isinstance(request, AlarmCall):
         action = rpc_pb2.AlarmRequest.ACTIVATE if request.is_raised else rpc_pb2.AlarmRequest.DEACTIVATE
         return kinds.ALARM, rpc_pb2.AlarmRequest(action=action, memberID=1, alarm=rpc_pb2.NOSPACE)
     if isinstance(request, AuthChange):

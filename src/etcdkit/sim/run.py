@@ -19,13 +19,13 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.sim.agreement import check_logs_match
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import Schedule
-from etcdkit.sim.cluster import Cluster
+from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.faults import NO_FAULTS, Faults
 from etcdkit.sim.lease_check import check_leases
 from etcdkit.sim.linearizability import HistoryCheck
 from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
-from etcdkit.sim.process import Process
+from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
 from etcdkit.sim.settings import Settings, choose_settings
 from etcdkit.sim.trace import Trace
@@ -90,7 +90,7 @@ class Run:
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
         self._faults = faults
-        self.cluster: Cluster | None = None
+        self.cluster: SimulatedCluster | None = None
 
     def find_fault(self) -> str:
         """Run to the end; return what is wrong, or an empty text."""
@@ -106,7 +106,7 @@ class Run:
         return ""
 
     def _run(self) -> None:
-        cluster = self.cluster = Cluster(
+        cluster = self.cluster = SimulatedCluster(
             self.settings, random.Random(self._rng.random()), self.schedule, self.trace, self._faults
         )
         self._add_clients(cluster)
@@ -124,7 +124,7 @@ class Run:
         self._settle(cluster)
         self._judge(cluster)
 
-    def _add_clients(self, cluster: Cluster) -> None:
+    def _add_clients(self, cluster: SimulatedCluster) -> None:
         for number in range(self.settings.clients):
             client = self._make_client(cluster, number)
             client.start()
@@ -140,7 +140,7 @@ class Run:
             cluster.watchers.append(watcher)
             self.schedule.call_later(self._rng.random() * self.settings.chaos_seconds / 2, watcher.start_watching)
 
-    def _make_client(self, cluster: Cluster, number: int) -> SimulatedClient:
+    def _make_client(self, cluster: SimulatedCluster, number: int) -> SimulatedClient:
         client = SimulatedClient(
             number,
             self.schedule,
@@ -161,7 +161,7 @@ class Run:
 
     # -- healing
 
-    def _is_led(self, cluster: Cluster) -> bool:
+    def _is_led(self, cluster: SimulatedCluster) -> bool:
         """Return whether there is one leader, and all members of its configuration that ever ran follow it."""
         leader = cluster.leader()
         if leader is None:
@@ -173,7 +173,7 @@ class Run:
                 return False
         return True
 
-    def _probe(self, cluster: Cluster) -> None:
+    def _probe(self, cluster: SimulatedCluster) -> None:
         """Check that every member answers a write and a linearizable read."""
         for client in cluster.clients:
             client.is_stopped = True
@@ -186,7 +186,7 @@ class Run:
             self._ask(cluster, member, Put(b"probe", b"%d" % member))
             self._ask(cluster, member, Range(ALL_KEYS, ALL_KEYS))
 
-    def _drop_strangers(self, cluster: Cluster) -> None:
+    def _drop_strangers(self, cluster: SimulatedCluster) -> None:
         """Stop processes that are not members. No change is pending, so they were removed, or never added."""
         leader = cluster.leader()
         assert leader is not None
@@ -196,7 +196,7 @@ class Run:
                 cluster.removed.add(member)
                 cluster.crash(member, power=False)
 
-    def _ask(self, cluster: Cluster, member: int, request: Request) -> None:
+    def _ask(self, cluster: SimulatedCluster, member: int, request: Request) -> None:
         """Send a request until it is answered, or the member has ended because it was removed.
 
         Even without faults a write may get no answer, as in etcd: if its entry arrives inside a snapshot, or if a
@@ -212,7 +212,7 @@ class Run:
                 return
         raise Fault(f"in peace: {operation}")
 
-    def _settle(self, cluster: Cluster) -> None:
+    def _settle(self, cluster: SimulatedCluster) -> None:
         """Wait until all members have applied everything, and all watchers have been told."""
         for watcher in cluster.watchers:
             watcher.is_steady = True
@@ -235,7 +235,7 @@ class Run:
 
     # -- the verdict
 
-    def _judge(self, cluster: Cluster) -> None:
+    def _judge(self, cluster: SimulatedCluster) -> None:
         order = cluster.history.order
         # The samples of so short a period are coarse, and clocks differ.
         kept_seconds = self.settings.auto_compaction_seconds / 2 / (1 + self.settings.clock_skew)
@@ -258,7 +258,7 @@ class Run:
         if faults:
             raise Fault("\n".join(faults[:FAULTS_TOLD_MAX]))
 
-    def _check_state(self, process: Process, model: Model) -> list[str]:
+    def _check_state(self, process: SimulatedProcess, model: Model) -> list[str]:
         store = process.server.store
         while not store.compact_step():
             continue
@@ -272,7 +272,7 @@ class Run:
         return []
 
 
-def _have_caught_up(cluster: Cluster) -> bool:
+def _have_caught_up(cluster: SimulatedCluster) -> bool:
     """Return whether all members have applied what the leader has committed."""
     leader = cluster.leader()
     if leader is None:
@@ -281,14 +281,14 @@ def _have_caught_up(cluster: Cluster) -> bool:
     return all(process.server.raft.applied_index >= committed for process in cluster.running())
 
 
-def _leases_of(process: Process) -> dict[int, set[bytes]]:
+def _leases_of(process: SimulatedProcess) -> dict[int, set[bytes]]:
     """Return the keys of each lease."""
     lessor = process.server.state.lessor
     known = rpc_pb2.LeaseLeasesResponse.FromString(lessor.leases().body).leases
     return {lease.ID: set(lessor.keys_of(lease.ID)) for lease in known}
 
 
-def _check_leases(process: Process, model: Model) -> list[str]:
+def _check_leases(process: SimulatedProcess, model: Model) -> list[str]:
     process.server.state.lessor.check_invariants()
     leases = _leases_of(process)
     faults = (
@@ -299,7 +299,7 @@ def _check_leases(process: Process, model: Model) -> list[str]:
     return faults
 
 
-def _check_v2_tree(process: Process, model: Model) -> list[str]:
+def _check_v2_tree(process: SimulatedProcess, model: Model) -> list[str]:
     v2store = process.server.state.v2store
     v2store.check_invariants()
     tree = {path.rpartition("/")[2]: v2store.find_value(path) for path in v2store.list_children(KEYS_NAMESPACE)}

@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing.links import Links
-from etcdkit.testing.member import START_SECONDS_MAX, Member, describe
+from etcdkit.testing.member import START_SECONDS_MAX, EtcdMember, describe
 from etcdkit.testing.process import LOOK_SECONDS
 from etcdkit.testing.program import Program
 from etcdkit.testing.served import Served
@@ -26,7 +26,7 @@ _FLAGS: Final = ("--strict-reconfig-check=false",)
 STATUS_SECONDS: Final = 0.5
 
 
-class ClusterMember(Member):
+class ClusterMember(EtcdMember):
     """A member whose network can fail."""
 
     def __init__(self, program: Program, folder: Path, name: str, links: Links) -> None:

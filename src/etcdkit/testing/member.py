@@ -29,7 +29,7 @@ class NotStarted(RuntimeError):
     """A member has ended, or was not ready in time. The text has the end of its log."""
 
 
-class Member:
+class EtcdMember:
     """A member in a process of its own."""
 
     def __init__(self, program: Program, folder: Path, name: str) -> None:
@@ -152,6 +152,6 @@ class Member:
         return "; its log ends:\n" + "\n".join(lines) if lines else ""
 
 
-def describe(members: Sequence[Member]) -> str:
+def describe(members: Sequence[EtcdMember]) -> str:
     """Return members of a cluster as each of them wants to know the others: `name=url,...`."""
     return ",".join(f"{member.name}={member.peer_url}" for member in members)

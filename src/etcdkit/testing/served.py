@@ -11,13 +11,13 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.cli.programs import advice_before
 from etcdkit.testing.access import ROOT, Access, enable_authentication
 from etcdkit.testing.certificates import Certificates
-from etcdkit.testing.member import PORT_TAKEN, Member, NotStarted
+from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted
 from etcdkit.testing.program import Program
 from etcdkit.testing.target import Target
 
 START_ATTEMPTS_MAX: Final = 5
 
-AnyMember = TypeVar("AnyMember", bound=Member)
+AnyMember = TypeVar("AnyMember", bound=EtcdMember)
 
 
 class NotInstalled(RuntimeError):

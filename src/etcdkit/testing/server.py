@@ -10,21 +10,21 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.testing.member import Member, describe
+from etcdkit.testing.member import EtcdMember, describe
 from etcdkit.testing.program import Program
 from etcdkit.testing.served import Served
 
 
-class EtcdServer(Served[Member]):
+class EtcdServer(Served[EtcdMember]):
     """One member. It runs from `start` to `stop`, or as long as a `with` statement."""
 
     def _launch(self, program: Program, folder: Path) -> None:
-        member = Member(program, folder, "etcd")
+        member = EtcdMember(program, folder, "etcd")
         self.members = [member]
         member.launch(describe(self.members))
 
     @property
-    def member(self) -> Member:
+    def member(self) -> EtcdMember:
         """The member, with its process and its log."""
         (member,) = self.members
         return member

@@ -20,8 +20,8 @@ from etcdkit.sim.requests import (
     MOD_REVISION,
     OK,
     UNKNOWN,
+    ClientOperation,
     Compare,
-    Operation,
     Put,
     Range,
     Request,
@@ -45,7 +45,7 @@ class Clients:
 
     def __init__(self, endpoints: list[str], rng: random.Random, *, roams: bool = False) -> None:
         """`roams`: each client knows all endpoints, as an application does, and not one member only."""
-        self.operations: list[Operation] = []
+        self.operations: list[ClientOperation] = []
         self.watchers: list[Watcher] = []
         self.failed_reads: list[str] = []  # linearizable ones, after all that the client does to get an answer
         self._endpoints = endpoints
@@ -95,13 +95,13 @@ class Clients:
                     await self._ask(client, operation, seen)
                     await asyncio.sleep(PAUSE_SECONDS)
 
-    def _new_operation(self, member: int, rng: random.Random, seen: dict[bytes, int]) -> Operation:
+    def _new_operation(self, member: int, rng: random.Random, seen: dict[bytes, int]) -> ClientOperation:
         number = len(self.operations) + 1
-        operation = Operation(number, member, _choose(rng, number, seen), next(self._moments), member)
+        operation = ClientOperation(number, member, _choose(rng, number, seen), next(self._moments), member)
         self.operations.append(operation)
         return operation
 
-    async def _ask(self, client: AsyncRpcClient, operation: Operation, seen: dict[bytes, int]) -> None:
+    async def _ask(self, client: AsyncRpcClient, operation: ClientOperation, seen: dict[bytes, int]) -> None:
         request = operation.request
         assert not isinstance(request, V2Call)
         _, message = to_proposal(request)

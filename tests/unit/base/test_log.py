@@ -32,7 +32,7 @@ from etcdkit.base.log import (
     silent_logger,
 )
 from etcdkit.base.log_output import LogOutputError, LogPipe
-from etcdkit.base.log_rotation import RotatingFile, Rotation
+from etcdkit.base.log_rotation import LogRotation, RotatingFile
 from tests.log_output import logger_to
 from tests.patience import PATIENCE_SECONDS
 
@@ -236,13 +236,13 @@ def test_outputs_refused(outputs: tuple[str, ...], text: str) -> None:
 
 def test_rotation_needs_one_file() -> None:
     with pytest.raises(LogOutputError, match="requires a single file path"):
-        build_logger(outputs=("stderr",), rotation=Rotation())
+        build_logger(outputs=("stderr",), rotation=LogRotation())
 
 
 def test_rotation_puts_the_full_file_aside(tmp_path: Path) -> None:
     path = tmp_path / "etcd.log"
     clock = [1_700_000_000.123]
-    file = RotatingFile(path, Rotation(max_size_megabytes=1), wall=lambda: clock[0])
+    file = RotatingFile(path, LogRotation(max_size_megabytes=1), wall=lambda: clock[0])
     line = b"x" * 1023 + b"\n"
     for _ in range(1024):
         file.write(line)
@@ -257,7 +257,7 @@ def test_rotation_puts_the_full_file_aside(tmp_path: Path) -> None:
 def test_rotation_compresses_and_forgets(tmp_path: Path) -> None:
     path = tmp_path / "etcd.log"
     clock = [1_700_000_000.0]
-    rotation = Rotation(max_size_megabytes=1, max_backups=2, is_compressed=True)
+    rotation = LogRotation(max_size_megabytes=1, max_backups=2, is_compressed=True)
     file = RotatingFile(path, rotation, wall=lambda: clock[0])
     for number in range(4):
         file.write(b"%d" % number + b"x" * (1024 * 1024 - 1))
@@ -276,7 +276,7 @@ def test_rotation_forgets_by_age(tmp_path: Path) -> None:
     os.utime(old, (1, 1))
     other = tmp_path / "other-2001.log"
     other.write_text("not ours")
-    file = RotatingFile(path, Rotation(max_size_megabytes=1, max_age_days=1))
+    file = RotatingFile(path, LogRotation(max_size_megabytes=1, max_age_days=1))
     file.write(b"x" * 1024 * 1024)
     file.write(b"y")
     file.close()

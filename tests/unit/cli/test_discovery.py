@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.cli.discovery import find_endpoints
-from etcdkit.embed.discovery.dns import LookupFailed, Target
+from etcdkit.embed.discovery.dns import LookupFailed, SrvTarget
 from tests.unit.proxy.test_discovery import Records
 
 DNS = Records(
     {
-        "_etcd-client._tcp.x.test": [Target("plain", 1)],
-        "_etcd-client-ssl._tcp.x.test": [Target("one", 2), Target("::1", 3)],
-        "_etcd-client-app._tcp.x.test": [Target("app", 4)],
+        "_etcd-client._tcp.x.test": [SrvTarget("plain", 1)],
+        "_etcd-client-ssl._tcp.x.test": [SrvTarget("one", 2), SrvTarget("::1", 3)],
+        "_etcd-client-app._tcp.x.test": [SrvTarget("app", 4)],
     }
 )
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, Target
+from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
 from tests.log_output import logger_to
@@ -20,17 +20,17 @@ from tests.unit.proxy.behind import server
 class Records(Dns):
     """Answers from a table; other names are unknown."""
 
-    def __init__(self, records: dict[str, list[Target]]) -> None:
+    def __init__(self, records: dict[str, list[SrvTarget]]) -> None:
         super().__init__()
         self._records = records
 
-    async def find_targets(self, name: str) -> list[Target]:
+    async def find_targets(self, name: str) -> list[SrvTarget]:
         if name not in self._records:
             raise LookupFailed(f"lookup {name}: no such host")
         return self._records[name]
 
 
-def find(records: dict[str, list[Target]], log: Any = None, **settings: Any) -> list[str]:
+def find(records: dict[str, list[SrvTarget]], log: Any = None, **settings: Any) -> list[str]:
     async def run() -> list[str]:
         srv = SrvSettings(domain="x.test", **settings)
         return [each.url for each in await discover_endpoints(srv, log or silent_logger(), Records(records))]
@@ -40,8 +40,8 @@ def find(records: dict[str, list[Target]], log: Any = None, **settings: Any) -> 
 
 def test_both_services_are_asked() -> None:
     records = {
-        "_etcd-client-ssl-s._tcp.x.test": [Target("a", 1)],
-        "_etcd-client-s._tcp.x.test": [Target("b", 2), Target("::1", 3)],
+        "_etcd-client-ssl-s._tcp.x.test": [SrvTarget("a", 1)],
+        "_etcd-client-s._tcp.x.test": [SrvTarget("b", 2), SrvTarget("::1", 3)],
     }
 
     assert find(records, service_name="s", is_insecure=True) == ["https://a:1", "http://b:2", "http://[::1]:3"]
@@ -71,7 +71,7 @@ def test_only_secure_ones_that_answer_are_good() -> None:
     async def run() -> tuple[list[str], int, int]:
         gone = free_port()
         async with server("s") as port:
-            targets = [Target("127.0.0.1", port), Target("127.0.0.1", gone)]
+            targets = [SrvTarget("127.0.0.1", port), SrvTarget("127.0.0.1", gone)]
             records = {"_etcd-client-ssl._tcp.x.test": targets, "_etcd-client._tcp.x.test": targets[:1]}
             log = logger_to(Output())
             found = await discover_endpoints(SrvSettings(domain="x.test"), log, Records(records))
@@ -90,4 +90,4 @@ def test_only_secure_ones_that_answer_are_good() -> None:
 
 
 def test_a_missing_ca_file_leaves_none() -> None:
-    assert find({"_etcd-client-ssl._tcp.x.test": [Target("a", 1)]}, trusted_ca_file="/no/such/file") == []
+    assert find({"_etcd-client-ssl._tcp.x.test": [SrvTarget("a", 1)]}, trusted_ca_file="/no/such/file") == []

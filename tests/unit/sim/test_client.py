@@ -9,18 +9,18 @@ from dataclasses import replace
 from etcdkit.base.errors import Compacted, RequestTooLarge, Timeout
 from etcdkit.sim.client import PATIENCE_SECONDS, SimulatedClient
 from etcdkit.sim.clock import Schedule
-from etcdkit.sim.requests import OK, REFUSED, UNKNOWN, Compact, Operation, Put, Range, Renew, Request, Txn
+from etcdkit.sim.requests import OK, REFUSED, UNKNOWN, ClientOperation, Compact, Put, Range, Renew, Request, Txn
 from etcdkit.sim.trace import Trace
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from tests.unit.sim.worlds import CALM
 
 
-def ask(answer: Result | None, request: Request, *, is_there: bool = True) -> Operation:
+def ask(answer: Result | None, request: Request, *, is_there: bool = True) -> ClientOperation:
     schedule = Schedule()
-    operations: list[Operation] = []
+    operations: list[ClientOperation] = []
 
-    def bring(member: int, operation: Operation) -> bool:
+    def bring(member: int, operation: ClientOperation) -> bool:
         if answer is not None:
             client.take_result(operation, answer)
         return is_there
@@ -55,9 +55,9 @@ def test_outcomes() -> None:
 
 def test_it_asks_for_all_kinds_and_every_value_is_new() -> None:
     schedule = Schedule()
-    operations: list[Operation] = []
+    operations: list[ClientOperation] = []
 
-    def bring(member: int, operation: Operation) -> bool:
+    def bring(member: int, operation: ClientOperation) -> bool:
         return False
 
     client = SimulatedClient(
@@ -85,9 +85,9 @@ def test_it_asks_for_all_kinds_and_every_value_is_new() -> None:
 
 def test_a_lease_keeper_only_keeps_leases_alive_and_stays_with_its_member() -> None:
     schedule = Schedule()
-    operations: list[Operation] = []
+    operations: list[ClientOperation] = []
 
-    def answer(member: int, operation: Operation) -> bool:
+    def answer(member: int, operation: ClientOperation) -> bool:
         client.take_result(operation, Answer(0, b"3") if isinstance(operation.request, Renew) else Answer(0, b""))
         return True
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.sim.requests import Operation, Put
+from etcdkit.sim.requests import ClientOperation, Put
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
 
 
@@ -25,7 +25,7 @@ def test_a_crashed_member_is_gone_until_it_starts_and_then_has_its_log() -> None
     cluster.schedule.run_until(cluster.schedule.now + 1.0)
     applied = cluster.processes[leader].server.raft.applied_index
     cluster.crash(leader, power=True)
-    assert cluster.find(leader) is None and not cluster.ask(leader, Operation(1, 0, Put(b"k", b"v"), 0))
+    assert cluster.find(leader) is None and not cluster.ask(leader, ClientOperation(1, 0, Put(b"k", b"v"), 0))
 
     cluster.start(leader)
     process = cluster.processes[leader]

@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdkit.sim.lease_check import NOT_FOUND, check_leases
-from etcdkit.sim.requests import OK, LeaseGrant, LeaseRevoke, Operation, Renew, Request, Response
+from etcdkit.sim.requests import OK, ClientOperation, LeaseGrant, LeaseRevoke, Renew, Request, Response
 
 GRANTED: Response = ("granted", 5)
 RENEWED: Response = ("renewed", 5)
 
 
-def make_history(*steps: tuple[float, Request, Response]) -> list[Operation]:
+def make_history(*steps: tuple[float, Request, Response]) -> list[ClientOperation]:
     """Return operations, each asked at its time and answered a tenth of a second later."""
     history = []
     for number, (time, request, response) in enumerate(steps, 1):
-        operation = Operation(number, 0, request, int(time * 1000), asked_at=time)
+        operation = ClientOperation(number, 0, request, int(time * 1000), asked_at=time)
         operation.answered_at = time + 0.1
         history.append(operation.finish(int(time * 1000) + 100, OK, 0, response))
     return history
 
 
-def check(history: Sequence[Operation], *, expired_at: float | None = None, skew: float = 0.0) -> list[str]:
+def check(history: Sequence[ClientOperation], *, expired_at: float | None = None, skew: float = 0.0) -> list[str]:
     """Check the history of lease 1; the leader ended it at `expired_at`."""
     return check_leases(history, {} if expired_at is None else {1: expired_at}, skew=skew)
 

@@ -14,9 +14,9 @@ from etcdkit.sim.requests import (
     OK,
     REFUSED,
     UNKNOWN,
+    ClientOperation,
     Compact,
     Delete,
-    Operation,
     OwnRequest,
     Put,
     Range,
@@ -26,12 +26,14 @@ from etcdkit.sim.requests import (
 )
 
 
-def op(number: int, request: Request, invoked: int, returned: int, revision: int, response: Response) -> Operation:
-    return Operation(number, number, request, invoked).finish(returned, OK, revision, response)
+def op(
+    number: int, request: Request, invoked: int, returned: int, revision: int, response: Response
+) -> ClientOperation:
+    return ClientOperation(number, number, request, invoked).finish(returned, OK, revision, response)
 
 
-def lost(number: int, request: Request, invoked: int, outcome: str = UNKNOWN) -> Operation:
-    return Operation(number, number, request, invoked).finish(1000, outcome)
+def lost(number: int, request: Request, invoked: int, outcome: str = UNKNOWN) -> ClientOperation:
+    return ClientOperation(number, number, request, invoked).finish(1000, outcome)
 
 
 def found(value: bytes, revision: int, created: int = 2, version: int = 1) -> Response:
@@ -42,7 +44,7 @@ PUT_1 = op(1, Put(b"k", b"1"), 1, 2, 2, ("ok",))
 PUT_2 = op(2, Put(b"k", b"2"), 3, 4, 3, ("ok",))
 READ = Range(b"k")
 
-GOOD: dict[str, tuple[list[Operation], list[int]]] = {
+GOOD: dict[str, tuple[list[ClientOperation], list[int]]] = {
     "nothing": ([], []),
     "one after the other": (
         [PUT_1, PUT_2, op(3, READ, 5, 6, 3, found(b"2", 3, version=2))],
@@ -75,7 +77,7 @@ GOOD: dict[str, tuple[list[Operation], list[int]]] = {
     "deleting nothing": ([PUT_1, op(2, Delete(b"x"), 3, 4, 2, ("deleted", 0))], [1, 2]),
 }
 
-BAD: dict[str, tuple[list[Operation], list[int], str]] = {
+BAD: dict[str, tuple[list[ClientOperation], list[int], str]] = {
     "lost": ([PUT_1], [], "acknowledged and lost"),
     "twice": ([PUT_1], [1, 1], "applied twice"),
     "from nowhere": ([], [7], "nobody asked for"),
@@ -145,10 +147,10 @@ def test_bad_histories_are_found(name: str) -> None:
 # -- against a search through all orders
 
 
-def is_linearizable(operations: Sequence[Operation]) -> bool:
+def is_linearizable(operations: Sequence[ClientOperation]) -> bool:
     """Wing & Gong's search: try every operation that may come first, go on with the rest."""
 
-    def search(done: list[Operation], rest: list[Operation]) -> bool:
+    def search(done: list[ClientOperation], rest: list[ClientOperation]) -> bool:
         if all(operation.outcome == UNKNOWN for operation in rest):
             return True
         soonest = min(operation.returned or 0 for operation in rest if operation.outcome == OK)
@@ -161,7 +163,7 @@ def is_linearizable(operations: Sequence[Operation]) -> bool:
     return search([], list(operations))
 
 
-def is_legal(sequence: Sequence[Operation]) -> bool:
+def is_legal(sequence: Sequence[ClientOperation]) -> bool:
     model = Model()
     for operation in sequence:
         if isinstance(operation.request, Range):
@@ -173,7 +175,7 @@ def is_legal(sequence: Sequence[Operation]) -> bool:
     return True
 
 
-def passes_in_some_order(operations: Sequence[Operation]) -> bool:
+def passes_in_some_order(operations: Sequence[ClientOperation]) -> bool:
     written = [operation for operation in operations if not operation.is_read]
     return any(
         check_history(operations, [operation.number for operation in order]) == []
@@ -182,7 +184,7 @@ def passes_in_some_order(operations: Sequence[Operation]) -> bool:
     )
 
 
-def random_history(rng: random.Random) -> list[Operation]:
+def random_history(rng: random.Random) -> list[ClientOperation]:
     """A true history of overlapping operations, and often one lie in it."""
     model, operations = Model(), []
     moments = sorted(rng.sample(range(100), 3 * rng.randrange(2, 6)))
@@ -210,7 +212,7 @@ def random_history(rng: random.Random) -> list[Operation]:
 
 
 def test_automatic_compaction_must_keep_the_newest_history() -> None:
-    put = Operation(1, 1, Put(b"k", b"1"), 1, asked_at=5.0).finish(2, OK, 2, ("ok",))
+    put = ClientOperation(1, 1, Put(b"k", b"1"), 1, asked_at=5.0).finish(2, OK, 2, ("ok",))
 
     def compact_at(time: float) -> list[str]:
         return HistoryCheck([put], kept_seconds=1.0).run([1, OwnRequest(Compact(2), (b"", 0), time)])

@@ -8,14 +8,14 @@ import pytest
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.pb.raft_values import Entry, HardState
-from etcdkit.sim.cluster import Cluster
+from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.disk import fresh_disk
-from etcdkit.sim.process import Process
+from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import Put, Renew
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
 
 
-def leave_behind(cluster: Cluster) -> tuple[Process, int]:
+def leave_behind(cluster: SimulatedCluster) -> tuple[SimulatedProcess, int]:
     """Stop a follower and write until the log does not reach back to it. Return the leader, and the follower's id."""
     leader = cluster.processes[wait_for_leader(cluster)]
     behind = next(member for member in cluster.processes if member != leader.member_id)

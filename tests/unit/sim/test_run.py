@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim.cluster import Cluster
+from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.faults import Faults
 from etcdkit.sim.run import Fault, Run, run_seed
 from etcdkit.sim.settings import CRASH
@@ -40,5 +40,5 @@ def test_waiting_for_ever_is_a_fault() -> None:
 
 
 def test_a_cluster_that_cannot_heal_is_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Cluster, "leader", lambda self: None)
+    monkeypatch.setattr(SimulatedCluster, "leader", lambda self: None)
     assert run_seed(1, settings=SHORT).fault == "no leader within 30 s of peace"

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdkit.pb import rpc_pb2
-from etcdkit.sim.cluster import Cluster
-from etcdkit.sim.process import Process
+from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, Put
 from etcdkit.sim.watches import WatchStreams
 from tests.unit.sim.worlds import Asker, make_cluster, wait_for_leader
@@ -12,7 +12,7 @@ from tests.unit.sim.worlds import Asker, make_cluster, wait_for_leader
 Seen = list[tuple[int, int]]  # (stream, revision of an event)
 
 
-def make_streams() -> tuple[Cluster, Process, WatchStreams, Seen]:
+def make_streams() -> tuple[SimulatedCluster, SimulatedProcess, WatchStreams, Seen]:
     cluster = make_cluster()
     leader = cluster.processes[wait_for_leader(cluster)]
     seen: Seen = []

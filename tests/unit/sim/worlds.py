@@ -6,9 +6,9 @@ import random
 from dataclasses import replace
 
 from etcdkit.sim.clock import Schedule
-from etcdkit.sim.cluster import Cluster
+from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.requests import OK, Operation, Request, read_answer
+from etcdkit.sim.requests import OK, ClientOperation, Request, read_answer
 from etcdkit.sim.settings import Settings, choose_settings
 from etcdkit.sim.trace import Trace
 from etcdkit.state.apply.applier import Result
@@ -52,37 +52,37 @@ class Asker:
 
     waiting = None
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self.cluster = cluster
-        self.told: list[Operation] = []
+        self.told: list[ClientOperation] = []
         cluster.clients.append(self)  # type: ignore[arg-type]
 
-    def ask(self, member: int, request: Request) -> Operation:
+    def ask(self, member: int, request: Request) -> ClientOperation:
         """Ask, and wait a moment."""
         operations = self.cluster.operations
-        operation = Operation(len(operations) + 1, 0, request, self.cluster.schedule.number, member)
+        operation = ClientOperation(len(operations) + 1, 0, request, self.cluster.schedule.number, member)
         operations.append(operation)
         assert self.cluster.ask(member, operation)
         self.cluster.schedule.run_until(self.cluster.schedule.now + 0.2)
         return operation
 
-    def take_result(self, operation: Operation, result: Result) -> None:
+    def take_result(self, operation: ClientOperation, result: Result) -> None:
         response = read_answer(operation.request, result)
         revision = result.revision if isinstance(result, Answer) else 0
         self.told.append(operation.finish(self.cluster.schedule.number, OK, revision, response))
 
 
 # Clusters of the current test; conftest.py ends them.
-CLUSTERS: list[Cluster] = []
+CLUSTERS: list[SimulatedCluster] = []
 
 
-def make_cluster(settings: Settings = CALM, seed: int = 1) -> Cluster:
+def make_cluster(settings: Settings = CALM, seed: int = 1) -> SimulatedCluster:
     schedule = Schedule()
-    CLUSTERS.append(Cluster(settings, random.Random(seed), schedule, Trace(schedule), NO_FAULTS))
+    CLUSTERS.append(SimulatedCluster(settings, random.Random(seed), schedule, Trace(schedule), NO_FAULTS))
     return CLUSTERS[-1]
 
 
-def wait_for_leader(cluster: Cluster) -> int:
+def wait_for_leader(cluster: SimulatedCluster) -> int:
     """Let time pass until somebody leads and has committed an entry of its term; return its id."""
 
     def leads() -> bool:

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from etcdkit.testing import EtcdServer
-from etcdkit.testing.member import PORT_TAKEN, Member, NotStarted, describe
+from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted, describe
 from etcdkit.testing.program import Program
 
 
 def test_a_member_that_ends_shows_its_log(tmp_path: Path) -> None:
-    member = Member(Program(flags=["--max-txn-ops=many"]), tmp_path, "a")
+    member = EtcdMember(Program(flags=["--max-txn-ops=many"]), tmp_path, "a")
     assert member.pid == 0 and not member.is_running
 
     member.launch(describe([member]))
@@ -23,7 +23,7 @@ def test_a_member_that_ends_shows_its_log(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_an_answer_of_another_member_does_not_count(tmp_path: Path, etcd_server: EtcdServer) -> None:
     """Two test runs may find the same free port at the same time."""
-    member = Member(Program(), tmp_path, "a")
+    member = EtcdMember(Program(), tmp_path, "a")
     member.endpoint = etcd_server.endpoint
 
     member.launch(describe([member]))

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls, asks_for_login
+from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
@@ -17,13 +17,13 @@ from etcdkit.pb import rpc_pb2 as rpc
 ROOT: Final = "root"
 
 
-async def log_in(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def log_in(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return a token. The page keeps it in the memory of its tab."""
     request = rpc.AuthenticateRequest(name=fields.text("name").encode(), password=fields.text("password").encode())
     return {"token": (await calls.call(method.AUTH_AUTHENTICATE, request)).token.decode()}
 
 
-async def list_access(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def list_access(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return all users and roles; of a user who is not root, only what concerns them."""
     is_enabled = await _is_enabled(calls)
     name = fields.text("name")
@@ -46,7 +46,7 @@ async def list_access(calls: Calls, fields: Fields) -> dict[str, Any]:
     }
 
 
-async def _is_enabled(calls: Calls) -> bool | None:
+async def _is_enabled(calls: ClusterCalls) -> bool | None:
     """Return whether authentication is on; None if the cluster does not say it (before 3.5, or not to this user)."""
     try:
         return (await calls.call(method.AUTH_STATUS, rpc.AuthStatusRequest())).enabled
@@ -56,12 +56,12 @@ async def _is_enabled(calls: Calls) -> bool | None:
         return None
 
 
-async def _read_user(calls: Calls, name: str) -> dict[str, Any]:
+async def _read_user(calls: ClusterCalls, name: str) -> dict[str, Any]:
     answer = await calls.call(method.USER_GET, rpc.AuthUserGetRequest(name=name.encode()))
     return {"name": name, "roles": _texts(answer.roles)}
 
 
-async def _read_role(calls: Calls, name: str) -> dict[str, Any]:
+async def _read_role(calls: ClusterCalls, name: str) -> dict[str, Any]:
     answer = await calls.call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=name.encode()))
     return {"name": name, "permissions": [_describe(permission) for permission in answer.perm]}
 
@@ -76,7 +76,7 @@ def _describe(permission: auth_pb2.Permission) -> dict[str, Any]:
     }
 
 
-async def explain_access(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def explain_access(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return whether a user may read and write a key, and by which roles."""
     key = fields.data("key")
     roles = (await _read_user(calls, fields.text("name")))["roles"]

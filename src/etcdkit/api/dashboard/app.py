@@ -13,7 +13,7 @@ import json
 from collections.abc import AsyncGenerator, Mapping
 from typing import Any, Final, NamedTuple
 
-from etcdkit.api.dashboard.calls import Calls, asks_for_login
+from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields, parse_fields
 from etcdkit.api.dashboard.files import read_file
 from etcdkit.api.dashboard.guard import Guard
@@ -45,7 +45,7 @@ HEADERS: Final = {
 }
 
 
-class Request(NamedTuple):
+class DashboardRequest(NamedTuple):
     """An HTTP request. The names of `headers` are in lower case."""
 
     method: str
@@ -73,7 +73,7 @@ class Dashboard:
     def __init__(self, guard: Guard) -> None:
         self._guard = guard
 
-    def refuse(self, request: Request) -> Reply | None:
+    def refuse(self, request: DashboardRequest) -> Reply | None:
         """Return the reply to a request whose head alone decides it; its body was not read yet."""
         is_api = request.path.startswith(API_PREFIX)
         refusal = self._guard.check_host(request.headers, is_secure=request.is_secure)
@@ -86,7 +86,9 @@ class Dashboard:
             return _text(405, "Method Not Allowed", {"allow": ", ".join(allowed)})
         return None
 
-    async def answer(self, request: Request, calls: Calls, *, may_change: bool, session: Mapping[str, Any]) -> Reply:
+    async def answer(
+        self, request: DashboardRequest, calls: ClusterCalls, *, may_change: bool, session: Mapping[str, Any]
+    ) -> Reply:
         """Answer a request that was not refused. `session` is what the page should know about its server."""
         if not request.path.startswith(API_PREFIX):
             return _file(request.path)
@@ -111,7 +113,7 @@ def _describe(error: EtcdError) -> dict[str, Any]:
     return {"error": error.text, "code": error.code}
 
 
-async def _stream(name: str, calls: Calls, fields: Fields) -> Reply:
+async def _stream(name: str, calls: ClusterCalls, fields: Fields) -> Reply:
     """Begin a stream. An error before its first piece is an ordinary response."""
     pieces = STREAMS[name](calls, fields)
     try:

@@ -16,8 +16,8 @@ from typing import Any, Final
 
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from etcdkit.api.dashboard.app import BODY_BYTES_MAX, PREFIX, Dashboard, Reply, Request
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.app import BODY_BYTES_MAX, PREFIX, Dashboard, DashboardRequest, Reply
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.guard import ANY_PAGE_OF_OURS, Guard, is_loopback, is_safe_host
 
 LOCAL: Final = "loopback"
@@ -32,7 +32,7 @@ class DashboardMount:
     def __init__(
         self,
         inner: ASGIApp,
-        connect: Callable[[str, str], Calls],
+        connect: Callable[[str, str], ClusterCalls],
         *,
         hosts: frozenset[str],
         reach: str,
@@ -61,10 +61,10 @@ class DashboardMount:
         if not is_local and self._reach == LOCAL:
             await self._inner(scope, receive, send)  # as if there were no dashboard
             return
-        request = Request(scope["method"], path, headers, b"", scope.get("scheme") == "https")
+        request = DashboardRequest(scope["method"], path, headers, b"", scope.get("scheme") == "https")
         await _send(await self._answer(request, receive, address, is_local=is_local), receive, send, request.method)
 
-    async def _answer(self, request: Request, receive: Receive, address: str, *, is_local: bool) -> Reply:
+    async def _answer(self, request: DashboardRequest, receive: Receive, address: str, *, is_local: bool) -> Reply:
         refusal = self._dashboard.refuse(request)
         if refusal is not None:
             return refusal

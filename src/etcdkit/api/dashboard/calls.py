@@ -19,7 +19,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 _LOGIN_TEXTS = ("user name is empty", "invalid auth token", "revision in header is old")
 
 
-class Calls(Protocol):
+class ClusterCalls(Protocol):
     """The v3 API of a cluster. All methods raise EtcdError."""
 
     @property

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.members import find_member, list_members
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
@@ -14,19 +14,19 @@ from etcdkit.pb import rpc_pb2 as rpc
 _URL_BEGINNINGS: Final = ("http://", "https://", "unix://", "unixs://")
 
 
-async def compact(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def compact(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Forget the history before a revision."""
     await calls.call(method.KV_COMPACT, rpc.CompactionRequest(revision=fields.number("revision")))
     return {}
 
 
-async def defragment(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def defragment(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Give a member's free space back to its disk."""
     await calls.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), await find_member(calls, fields))
     return {}
 
 
-async def move_leader(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def move_leader(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Make another member the leader. Only the leader itself takes this request."""
     target = fields.id("member")
     status = await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())
@@ -37,7 +37,7 @@ async def move_leader(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {}
 
 
-async def clear_alarms(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def clear_alarms(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Disarm the alarms that are raised; return how many."""
     raised = (await calls.call(method.MAINTENANCE_ALARM, rpc.AlarmRequest(action=rpc.AlarmRequest.GET))).alarms
     for alarm in raised:
@@ -46,7 +46,7 @@ async def clear_alarms(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {"cleared": len(raised)}
 
 
-async def add_member(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def add_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Make a member known before it starts; return the settings that it must be started with."""
     urls = [url.strip() for url in fields.text("peer_urls").split(",") if url.strip()]
     name = fields.text("name").strip()
@@ -70,12 +70,12 @@ async def add_member(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {"member": f"{answer.member.ID:x}", "flags": [f"--{flag}={value}" for flag, value in flags.items()]}
 
 
-async def remove_member(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def remove_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     await calls.call(method.CLUSTER_MEMBER_REMOVE, rpc.MemberRemoveRequest(ID=fields.id("member")))
     return {}
 
 
-async def promote_member(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def promote_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Let a learner vote."""
     await calls.call(method.CLUSTER_MEMBER_PROMOTE, rpc.MemberPromoteRequest(ID=fields.id("member")))
     return {}

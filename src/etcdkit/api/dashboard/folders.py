@@ -14,7 +14,7 @@ import time
 from bisect import bisect_left
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
@@ -32,7 +32,7 @@ SEARCH_KEYS: Final = 500
 ANSWER_SECONDS: Final = 0.15
 
 
-async def _read_names(calls: Calls, start: bytes, end: bytes, limit: int) -> rpc.RangeResponse:
+async def _read_names(calls: ClusterCalls, start: bytes, end: bytes, limit: int) -> rpc.RangeResponse:
     """Read names of keys at the newest revision: at an older one, etcd would look at all keys up to `end`."""
     request = range_request(
         start or ZERO_BYTE, range_end=end, limit=limit, keys_only=True, serializable=calls.is_one_member
@@ -43,7 +43,7 @@ async def _read_names(calls: Calls, start: bytes, end: bytes, limit: int) -> rpc
     return answer
 
 
-async def list_folder(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def list_folder(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the folders and keys right below `prefix`; `next` is where the next part begins, if there is one.
 
     A part ends after ANSWER_SECONDS, too: Go's etcd needs longer for a read, the more keys follow.
@@ -92,7 +92,7 @@ def _describe_key(pair: kv_pb2.KeyValue) -> dict[str, Any]:
     return {"key": encode(pair.key), "modified": pair.mod_revision, "lease": f"{pair.lease:x}" if pair.lease else ""}
 
 
-async def search_keys(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def search_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return keys below `prefix` that contain `text`, in any case; `next` is where to go on, if keys are left."""
     prefix, text = fields.data("prefix"), fields.data("text").lower()
     limit = fields.number("limit", ENTRIES_DEFAULT, most=ENTRIES_MAX)

@@ -24,7 +24,7 @@ HEADER: Final = "x-etcd-dashboard"
 ANY_PAGE_OF_OURS: Final = "1"
 
 
-class Refusal(NamedTuple):
+class GuardRefusal(NamedTuple):
     """Why a request is not answered."""
 
     status: int
@@ -38,20 +38,22 @@ class Guard:
         self._secret = secret.encode()
         self._is_host_known = is_host_known
 
-    def check_host(self, headers: Mapping[str, str], *, is_secure: bool) -> Refusal | None:
+    def check_host(self, headers: Mapping[str, str], *, is_secure: bool) -> GuardRefusal | None:
         """Return a refusal if the Host is unknown. With TLS the certificate has shown already who we are."""
         host = headers.get("host", "")
         if is_secure or self._is_host_known(host):
             return None
-        return Refusal(421, f"The dashboard is not known under the host name {host_name(host)!r} (DNS rebinding).")
+        return GuardRefusal(421, f"The dashboard is not known under the host name {host_name(host)!r} (DNS rebinding).")
 
-    def check_page(self, headers: Mapping[str, str], *, is_secure: bool) -> Refusal | None:
+    def check_page(self, headers: Mapping[str, str], *, is_secure: bool) -> GuardRefusal | None:
         """Return a refusal unless the request comes from our page."""
         if not hmac.compare_digest(headers.get(HEADER, "").encode(), self._secret):
-            return Refusal(403, f"Only the dashboard's own page may ask this: the header {HEADER} is missing or wrong.")
+            return GuardRefusal(
+                403, f"Only the dashboard's own page may ask this: the header {HEADER} is missing or wrong."
+            )
         own = f"{'https' if is_secure else 'http'}://{headers.get('host', '')}"
         if headers.get("origin", own) != own or headers.get("sec-fetch-site", "same-origin") != "same-origin":
-            return Refusal(403, "Pages of other origins may not ask the dashboard.")
+            return GuardRefusal(403, "Pages of other origins may not ask the dashboard.")
         return None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.rpc import method
@@ -18,7 +18,7 @@ HISTORY_BYTES_MAX: Final = 4 * 1024 * 1024
 IMPORT_KEYS_MAX: Final = 100
 
 
-async def read_key(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def read_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the newest value of a key; `pair` is None if the key does not exist."""
     answer = await calls.call(method.KV_RANGE, range_request(fields.data("key")))
     return {"revision": answer.header.revision, "pair": describe(answer.kvs[0]) if answer.kvs else None}
@@ -35,7 +35,7 @@ def describe(pair: kv_pb2.KeyValue) -> dict[str, Any]:
     }
 
 
-async def read_history(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def read_history(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the versions of a key, the newest first, as far as they are neither compacted nor too many.
 
     A version is read at the revision before the next one. History begins anew when a key was deleted.
@@ -66,7 +66,7 @@ async def read_history(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {"versions": versions, "end": end, "next": revision if end == "limit" else 0}
 
 
-async def save_key(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def save_key(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Write a value if the key is still as the page has seen it; `modified` 0: if it does not exist.
 
     Otherwise the present value is returned, for the page to merge. The key keeps its lease.
@@ -84,13 +84,13 @@ async def save_key(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {"is_saved": False, "pair": describe(found[0]) if found else None}
 
 
-async def count_keys(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def count_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return how many keys begin with `prefix`."""
     request = range_request(fields.data("prefix"), prefix=True, count_only=True)
     return {"count": (await calls.call(method.KV_RANGE, request)).count}
 
 
-async def delete_keys(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def delete_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Delete one key if it is still as the page has seen it, or all keys that begin with `prefix`."""
     prefix = fields.data("prefix")
     if prefix:
@@ -102,7 +102,7 @@ async def delete_keys(calls: Calls, fields: Fields) -> dict[str, Any]:
     return {"deleted": answer.responses[0].response_delete_range.deleted if answer.succeeded else 0}
 
 
-async def import_keys(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def import_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Write up to IMPORT_KEYS_MAX keys in one transaction; without `overwrite`, only those that do not exist."""
     pairs = fields.items("pairs", most=IMPORT_KEYS_MAX)
     if fields.flag("overwrite"):

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import INT64_MAX, Fields, encode
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.rpc import method
@@ -23,7 +23,7 @@ KEYS_SHOWN_MAX: Final = 20
 _GONE: Final = -1
 
 
-async def list_leases(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def list_leases(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return up to LEASES_MAX leases, those that end first at the top, and the queues among their keys."""
     leases = (await calls.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest())).leases
     found = await asyncio.gather(*(_ask(calls, lease.ID) for lease in leases[:LEASES_MAX]))
@@ -36,7 +36,7 @@ async def list_leases(calls: Calls, fields: Fields) -> dict[str, Any]:
     }
 
 
-async def _ask(calls: Calls, lease: int) -> rpc.LeaseTimeToLiveResponse:
+async def _ask(calls: ClusterCalls, lease: int) -> rpc.LeaseTimeToLiveResponse:
     """Return the lease; without its keys if the user may not read one of them."""
     try:
         return await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
@@ -67,7 +67,7 @@ def _find_queues(leases: Iterable[rpc.LeaseTimeToLiveResponse]) -> Sequence[byte
     return sorted(names)
 
 
-async def _read_queue(calls: Calls, name: bytes) -> dict[str, Any] | None:
+async def _read_queue(calls: ClusterCalls, name: bytes) -> dict[str, Any] | None:
     """Return who holds a lock and who waits, in the order of their coming."""
     answer = await calls.call(method.KV_RANGE, range_request(name + b"/", prefix=True))
     places = [pair for pair in answer.kvs if pair.lease and pair.key == name + b"/%x" % pair.lease]
@@ -82,7 +82,7 @@ async def _read_queue(calls: Calls, name: bytes) -> dict[str, Any] | None:
     }
 
 
-async def revoke_lease(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def revoke_lease(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """End a lease now; its keys are deleted."""
     await calls.call(method.LEASE_REVOKE, rpc.LeaseRevokeRequest(ID=fields.id("lease", most=INT64_MAX)))
     return {}

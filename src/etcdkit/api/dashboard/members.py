@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
 
-from etcdkit.api.dashboard.calls import Calls, asks_for_login
+from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.numbers import read_numbers
 from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion, after_removal, judge
@@ -34,13 +34,13 @@ class _Found(NamedTuple):
         return Voice(self.name, not self.member.isLearner, self.status is not None)
 
 
-async def list_members(calls: Calls) -> Sequence[rpc.Member]:
+async def list_members(calls: ClusterCalls) -> Sequence[rpc.Member]:
     """Return the members that the answering member knows, even if there is no leader."""
     request = rpc.MemberListRequest(linearizable=False)
     return (await calls.call(method.CLUSTER_MEMBER_LIST, request)).members
 
 
-async def find_member(calls: Calls, fields: Fields) -> rpc.Member:
+async def find_member(calls: ClusterCalls, fields: Fields) -> rpc.Member:
     """Return the member that a request names."""
     wanted = fields.id("member")
     for member in await list_members(calls):
@@ -49,7 +49,7 @@ async def find_member(calls: Calls, fields: Fields) -> rpc.Member:
     raise EtcdError(f"no member has the id {wanted:x}", INVALID_ARGUMENT)
 
 
-async def overview(calls: Calls, fields: Fields) -> dict[str, Any]:
+async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the sentence about the cluster, its members, and what changes of them would mean."""
     members, alarms = await asyncio.gather(list_members(calls), _list_alarms(calls))
     found = await asyncio.gather(*(_ask(calls, member) for member in members))
@@ -97,7 +97,7 @@ def _describe(
     }
 
 
-async def _list_alarms(calls: Calls) -> Sequence[rpc.AlarmMember]:
+async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
     """Return the alarms. Without a leader they cannot be read: that is worse than any of them."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS_MAX):
@@ -110,13 +110,13 @@ async def _list_alarms(calls: Calls) -> Sequence[rpc.AlarmMember]:
         return []
 
 
-async def _ask(calls: Calls, member: rpc.Member) -> _Found:
+async def _ask(calls: ClusterCalls, member: rpc.Member) -> _Found:
     """Ask one member for its status and its numbers, at the same time."""
     (status, error), numbers = await asyncio.gather(_ask_status(calls, member), _read_numbers(calls, member))
     return _Found(member, status, error, numbers)
 
 
-async def _ask_status(calls: Calls, member: rpc.Member) -> tuple[rpc.StatusResponse | None, str]:
+async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> tuple[rpc.StatusResponse | None, str]:
     if not member.name:
         return None, "It has not started yet."
     try:
@@ -130,7 +130,7 @@ async def _ask_status(calls: Calls, member: rpc.Member) -> tuple[rpc.StatusRespo
         return None, error.text
 
 
-async def _read_numbers(calls: Calls, member: rpc.Member) -> dict[str, Any]:
+async def _read_numbers(calls: ClusterCalls, member: rpc.Member) -> dict[str, Any]:
     try:
         async with asyncio.timeout(ANSWER_SECONDS_MAX):
             return read_numbers(await calls.read_metrics(member))

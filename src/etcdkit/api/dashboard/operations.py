@@ -9,11 +9,11 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, Final
 
 from etcdkit.api.dashboard import access, care, folders, keys, leases, members, streams
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 
-Answering = Callable[[Calls, Fields], Awaitable[dict[str, Any]]]
-Streaming = Callable[[Calls, Fields], AsyncGenerator[bytes, None]]
+Answering = Callable[[ClusterCalls, Fields], Awaitable[dict[str, Any]]]
+Streaming = Callable[[ClusterCalls, Fields], AsyncGenerator[bytes, None]]
 
 READS: Final[Mapping[str, Answering]] = {
     "login": access.log_in,

@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any, Final
 
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.keys import describe
 from etcdkit.api.dashboard.members import find_member
@@ -24,7 +24,7 @@ EXPORT_KEYS: Final = 200
 SHOWN_BYTES_MAX: Final = 4 * 1024
 
 
-async def watch_keys(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
     """Yield the changes below `prefix`, from `revision` on (0: from now on), as lines of JSON.
 
     The first line has the revision at which the watch began, so that the page can continue there after an interruption.
@@ -55,7 +55,7 @@ def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:
     return {"kind": kind, "key": encode(pair.key), "revision": pair.mod_revision, "value": value}
 
 
-async def export_keys(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
     """Yield all keys below `prefix` as they are at one moment, one line of JSON each. `import_keys` takes them back.
 
     A read at an older revision looks at all keys up to its end. So the names are read first, at the newest revision,
@@ -78,7 +78,7 @@ async def export_keys(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, Non
             return
 
 
-async def download_snapshot(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, None]:
+async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
     """Yield the database of one member: a file for `etcdutl snapshot restore`."""
     member = await find_member(calls, fields)
     async with aclosing(calls.stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), member)) as messages:

@@ -43,7 +43,7 @@ TEXT_HEADERS: Final = [(b"content-type", b"text/plain; charset=utf-8"), (b"x-con
 Result = TypeVar("Result")
 
 
-class Gateway:
+class JsonGateway:
     """ASGI application below /v3/ and /v3beta/, for HTTP and WebSocket."""
 
     def __init__(self, methods: LocalMethods, *, message_bytes_max: int) -> None:

@@ -14,7 +14,18 @@ import re
 from typing import Any, Final
 
 from etcdkit.api.gateway.go_json import JsonError, Number, kind_name, parse_whole, write_text
-from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, MESSAGE, TEXT, UINT32, UINT64, Field, MessageSchema
+from etcdkit.api.gateway.schema import (
+    BOOL,
+    BYTES,
+    ENUM,
+    INT64,
+    MESSAGE,
+    TEXT,
+    UINT32,
+    UINT64,
+    MessageField,
+    MessageSchema,
+)
 from etcdkit.base.varint import encode_varint
 
 _VARINT: Final = 0
@@ -54,7 +65,7 @@ def _message(schema: MessageSchema, value: Any) -> bytes:
     return b"".join(parts.values())
 
 
-def _field(field: Field, value: Any) -> bytes:
+def _field(field: MessageField, value: Any) -> bytes:
     if not field.is_repeated:
         encoded = _value(field, value)
         # Proto3 does not write default values.
@@ -65,13 +76,13 @@ def _field(field: Field, value: Any) -> bytes:
     return b"".join([_tagged(field, _value(field, item)) for item in value])
 
 
-def _tagged(field: Field, encoded: bytes) -> bytes:
+def _tagged(field: MessageField, encoded: bytes) -> bytes:
     if field.kind in (TEXT, BYTES, MESSAGE):
         return encode_varint(field.number << 3 | _LENGTH_DELIMITED) + encode_varint(len(encoded)) + encoded
     return encode_varint(field.number << 3 | _VARINT) + encoded
 
 
-def _value(field: Field, value: Any) -> bytes:
+def _value(field: MessageField, value: Any) -> bytes:
     """Return the value's bytes without tag and length."""
     kind = field.kind
     if kind == MESSAGE:
@@ -105,7 +116,7 @@ def _bytes(value: Any) -> bytes:
     return b"" if value is None else decode_base64(_text(value, "[]uint8"))
 
 
-def _enum(field: Field, name: str) -> int:
+def _enum(field: MessageField, name: str) -> int:
     number = field.numbers.get(name)
     if number is None:
         as_written = write_text(name).replace("\\", "\\\\").replace('"', '\\"')

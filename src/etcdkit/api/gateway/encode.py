@@ -11,7 +11,7 @@ from base64 import b64encode
 from typing import Final
 
 from etcdkit.api.gateway.go_json import write_text
-from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, MESSAGE, TEXT, UINT32, Field, MessageSchema
+from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, MESSAGE, TEXT, UINT32, MessageField, MessageSchema
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.varint import decode_varint
 
@@ -63,7 +63,7 @@ def _read_fields(schema: MessageSchema, data: bytes) -> dict[int, list[int | byt
     return values
 
 
-def _write(field: Field, value: int | bytes) -> str:
+def _write(field: MessageField, value: int | bytes) -> str:
     kind = field.kind
     if isinstance(value, bytes):
         if kind == BYTES:
@@ -83,6 +83,6 @@ def _write(field: Field, value: int | bytes) -> str:
     return f'"{value - _RANGE if kind == INT64 and value >= _SIGN else value}"'
 
 
-def _write_enum(field: Field, value: int) -> str:
+def _write_enum(field: MessageField, value: int) -> str:
     name = field.names.get(value)
     return f'"{name}"' if name is not None else str(value - _RANGE if value >= _SIGN else value)

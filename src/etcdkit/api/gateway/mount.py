@@ -8,7 +8,7 @@ from typing import Final
 from starlette.routing import BaseRoute, Match
 from starlette.types import Receive, Scope, Send
 
-from etcdkit.api.gateway.app import Gateway
+from etcdkit.api.gateway.app import JsonGateway
 from etcdkit.api.gateway.paths import BETA_PREFIX, PREFIX, is_gateway_path
 from etcdkit.api.ops.middleware import redirect
 from etcdkit.api.ops.responses import not_found
@@ -19,13 +19,13 @@ SOCKET_PREFIXES: Final = (PREFIX.encode(), BETA_PREFIX.encode())
 
 def gateway_routes(methods: LocalMethods, *, message_bytes_max: int) -> Sequence[BaseRoute]:
     """Return the routes for a Starlette application."""
-    return [GatewayRoute(Gateway(methods, message_bytes_max=message_bytes_max))]
+    return [GatewayRoute(JsonGateway(methods, message_bytes_max=message_bytes_max))]
 
 
 class GatewayRoute(BaseRoute):
     """All paths below the gateway's prefixes. Go's mux redirects a prefix without its last slash."""
 
-    def __init__(self, gateway: Gateway) -> None:
+    def __init__(self, gateway: JsonGateway) -> None:
         self._gateway = gateway
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:

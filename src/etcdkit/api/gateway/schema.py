@@ -28,7 +28,7 @@ _NESTED: Final = {"request_txn": "TxnRequest", "response_txn": "TxnResponse"}
 _OUR_PACKAGE: Final = "etcdkit."
 
 
-class Field:
+class MessageField:
     """One field of a message."""
 
     __slots__ = (
@@ -68,8 +68,8 @@ class MessageSchema:
 
     def __init__(self, name: str) -> None:
         self.name = name
-        self.fields: list[Field] = []
-        self.by_number: dict[int, Field] = {}
+        self.fields: list[MessageField] = []
+        self.by_number: dict[int, MessageField] = {}
 
 
 _SCHEMAS: dict[str, MessageSchema] = {}
@@ -82,7 +82,7 @@ def schema_of(descriptor: Descriptor) -> MessageSchema:
         return known
     message = _SCHEMAS[descriptor.full_name] = MessageSchema(descriptor.name)
     for declared in descriptor.fields:
-        field = Field(declared)
+        field = MessageField(declared)
         if field.kind == MESSAGE:
             field.type_ = schema_of(_message_type(declared))
         message.fields.append(field)

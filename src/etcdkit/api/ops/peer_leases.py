@@ -32,7 +32,7 @@ NOT_FOUND_TEXT: Final = "lease not found"
 LAGGING_TEXT: Final = "waiting for node to catch up its applied index has timed out"
 
 
-class Leases(Protocol):
+class LeaderLeases(Protocol):
     """The leases of the leader: `server.leases.primary`."""
 
     async def renew(self, lease_id: int) -> int: ...
@@ -40,7 +40,7 @@ class Leases(Protocol):
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse: ...
 
 
-def lease_routes(leases: Leases) -> list[BaseRoute]:
+def lease_routes(leases: LeaderLeases) -> list[BaseRoute]:
     async def renew(body: bytes) -> Message:
         lease_id = rpc_pb2.LeaseKeepAliveRequest.FromString(body).ID
         return rpc_pb2.LeaseKeepAliveResponse(ID=lease_id, TTL=await leases.renew(lease_id))

@@ -26,7 +26,7 @@ _READING: Final = ("GET", "HEAD")
 _SCHEME: Final = "basic "
 
 
-class Access:
+class V2Access:
     """The authorization of one member. Every check raises EtcdError if no password can be compared at present."""
 
     def __init__(self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool) -> None:

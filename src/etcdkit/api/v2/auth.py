@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Final, TypeVar
 
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.auth_records import Role, encode_role, encode_user, encode_user_with_roles, read_role, read_user
 from etcdkit.api.v2.auth_store import AuthStoreV2
 from etcdkit.api.v2.exchange import (
@@ -43,7 +43,7 @@ T = TypeVar("T")
 class AuthHandler:
     """The handler of one member."""
 
-    def __init__(self, store: AuthStoreV2, access: Access, cluster_id: int) -> None:
+    def __init__(self, store: AuthStoreV2, access: V2Access, cluster_id: int) -> None:
         self._store = store
         self._access = access
         self._cluster_field = f"X-Etcd-Cluster-Id: {format_id(cluster_id)}\r\n".encode()

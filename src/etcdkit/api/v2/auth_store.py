@@ -34,7 +34,7 @@ from etcdkit.base.log import log_info
 from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.v2_requests import V2Answer
-from etcdkit.state.v2store import Event, V2Error, V2Store
+from etcdkit.state.v2store import V2Error, V2Event, V2Store
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.requests import RequestV2
 
@@ -234,7 +234,7 @@ class AuthStoreV2:
                     raise
         self._has_directories = True
 
-    async def _ask(self, request: RequestV2) -> Event:
+    async def _ask(self, request: RequestV2) -> V2Event:
         """Send a request through the raft log. Raise V2Error, EtcdError."""
         answer = await self._keys.call(request)
         assert isinstance(answer, V2Answer) and answer.outcome is not None

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.api.v2.access import Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.exchange import JSON_FIELD, UNAUTHORIZED_TEXT, HttpResponse, method_refusal
 from etcdkit.api.v2.key_request import PREFIX, parse_key_request
 from etcdkit.base.errors import EtcdError, unexpected
@@ -22,7 +22,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
-from etcdkit.state.v2store import Event, V2Error, Watcher
+from etcdkit.state.v2store import V2Error, V2Event, V2Watcher
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.codec import encode_answer, encode_string
 from etcdkit.state.v2store.event import COMPARE_AND_SWAP, CREATE, SET, UPDATE
@@ -76,7 +76,7 @@ class Waiting:
 
     __slots__ = ("watcher", "head", "_handler")
 
-    def __init__(self, watcher: Watcher, head: HttpResponse, handler: KeysHandler) -> None:
+    def __init__(self, watcher: V2Watcher, head: HttpResponse, handler: KeysHandler) -> None:
         self.watcher = watcher
         self.head = head
         self._handler = handler
@@ -97,10 +97,10 @@ Outcome = HttpResponse | Proposed | Waiting
 class KeysHandler:
     """The handler of one member."""
 
-    def __init__(self, keys: V2Keys, access: Access, cluster_id: int) -> None:
+    def __init__(self, keys: V2Keys, access: V2Access, cluster_id: int) -> None:
         self._keys = keys
         self._access = access
-        self._told: tuple[Event, bytes] | None = None  # the last event that clients waited for, and its JSON
+        self._told: tuple[V2Event, bytes] | None = None  # the last event that clients waited for, and its JSON
         self._fields = JSON_FIELD + f"X-Etcd-Cluster-Id: {format_id(cluster_id)}\r\n".encode()
 
     @property
@@ -157,16 +157,16 @@ class KeysHandler:
         """Return the log's index and term for the response headers."""
         return self._keys.raft_index, self._keys.raft_term
 
-    def tell(self, event: Event) -> bytes:
+    def tell(self, event: V2Event) -> bytes:
         """Return an event as JSON. The last one is kept, because usually many clients wait for the same event."""
         if self._told is None or self._told[0] is not event:
             self._told = event, f"{encode_answer(event)}\n".encode()
         return self._told[1]
 
-    def forget(self, watcher: Watcher) -> None:
+    def forget(self, watcher: V2Watcher) -> None:
         self._keys.forget(watcher)
 
-    def show(self, event: Event, *, hides_nodes: bool = False) -> HttpResponse:
+    def show(self, event: V2Event, *, hides_nodes: bool = False) -> HttpResponse:
         """Return the response to a successful request."""
         is_created = event.action == CREATE or (event.action == SET and event.prev_node is None)
         are_nodes_shown = not (hides_nodes and event.action in _HIDING_ACTIONS)

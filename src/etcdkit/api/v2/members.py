@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdkit.api.gateway.go_json import JsonError, Number, parse_whole
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.exchange import (
     JSON_FIELD,
     UNAUTHORIZED_TEXT,
@@ -57,7 +57,7 @@ class MembersHandler:
         membership: ClusterMembership,
         reconfiguration: Reconfiguration,
         leader: LeaderView,
-        access: Access,
+        access: V2Access,
         *,
         read_urls: ReadUrls,
         is_authentication_on: Callable[[], bool],

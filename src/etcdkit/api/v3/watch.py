@@ -42,7 +42,7 @@ class Scheduler(Protocol):
     def call_later(self, seconds: float, callback: Callable[[], None], /) -> object: ...
 
 
-class Permission(Protocol):
+class WatchPermission(Protocol):
     """Checks permissions for watches. The range is the one the client sent, before b"\\0" is read as "no end"."""
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
@@ -65,7 +65,7 @@ class WatchApi:
         *,
         loop: Scheduler,
         has_leader: Callable[[], bool],
-        permission: Permission | None = None,
+        permission: WatchPermission | None = None,
     ) -> None:
         self._watches = watches
         self._loop = loop

@@ -20,7 +20,7 @@ from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
 from etcdkit.cli.etcd.allocator import keep_freed_memory
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
-from etcdkit.cli.etcd.start import EXIT_REFUSED, Exit, Prepared, prepare
+from etcdkit.cli.etcd.start import EXIT_REFUSED, EarlyExit, Prepared, prepare
 from etcdkit.embed.discovery.attempts import FULL
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.config import Config
@@ -50,7 +50,7 @@ def run_command(arguments: Sequence[str]) -> int:
         return run_proxy(arguments)
     try:
         prepared = prepare(arguments, os.environ)
-    except Exit as ended:
+    except EarlyExit as ended:
         return ended.code
     os.umask(os.umask(UMASK) | UMASK)
     return _run_member(prepared)

@@ -14,7 +14,7 @@ from typing import Final
 
 from etcdkit.base.log import build_logger, close_logger, log_info
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, Flag, FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.embed.settings.errors import StartError
 
 EXIT_OK: Final = 0
@@ -32,7 +32,7 @@ class Proxy:
 
     __slots__ = ("name", "title", "flags")
 
-    def __init__(self, name: str, title: str, flags: Sequence[Flag]) -> None:
+    def __init__(self, name: str, title: str, flags: Sequence[CommandFlag]) -> None:
         self.name = name
         self.title = title
         self.flags = flags
@@ -128,11 +128,11 @@ def _complain(error: Exception) -> None:
 # -- help pages like cobra's
 
 
-def _help_flag(name: str) -> Flag:
-    return Flag("help", BOOL, "false", f"help for {name}", "h")
+def _help_flag(name: str) -> CommandFlag:
+    return CommandFlag("help", BOOL, "false", f"help for {name}", "h")
 
 
-def _group_page(proxy: Proxy, flags: Sequence[Flag]) -> str:
+def _group_page(proxy: Proxy, flags: Sequence[CommandFlag]) -> str:
     command = f"etcd {proxy.name} [command]"
     return (
         f"Usage:\n  {command}\n\nAvailable Commands:\n  start       start {proxy.title}\n\n{_flags_text(flags)}\n"
@@ -140,23 +140,23 @@ def _group_page(proxy: Proxy, flags: Sequence[Flag]) -> str:
     )
 
 
-def _start_page(proxy: Proxy, flags: Sequence[Flag]) -> str:
+def _start_page(proxy: Proxy, flags: Sequence[CommandFlag]) -> str:
     return f"Usage:\n  etcd {proxy.name} start [flags]\n\n{_flags_text(flags)}"
 
 
-def _flags_text(flags: Sequence[Flag]) -> str:
+def _flags_text(flags: Sequence[CommandFlag]) -> str:
     heads = {flag.name: _flag_head(flag) for flag in sorted(flags, key=lambda flag: flag.name)}
     widest = max(map(len, heads.values()))
     usages = {flag.name: flag.usage + _default_text(flag) for flag in flags}
     return "Flags:\n" + "".join(f"{head:{widest}}   {usages[name]}\n" for name, head in heads.items())
 
 
-def _flag_head(flag: Flag) -> str:
+def _flag_head(flag: CommandFlag) -> str:
     short = f"-{flag.shorthand}, " if flag.shorthand else "    "
     return f"  {short}--{flag.name}" + ("" if flag.kind == BOOL else f" {flag.kind}")
 
 
-def _default_text(flag: Flag) -> str:
+def _default_text(flag: CommandFlag) -> str:
     if flag.default in EMPTY_DEFAULTS:
         return ""
     shown = {STRING: f'"{flag.default}"', STRINGS: f"[{flag.default}]"}.get(flag.kind, flag.default)

@@ -23,7 +23,7 @@ from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
-from etcdkit.embed.settings.flags import HelpWanted, ParsedFlags, UsageError, parse_arguments
+from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
 from etcdkit.embed.settings.initial_cluster import check_initial_cluster
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
 from etcdkit.embed.settings.unsupported import refuse_unsupported
@@ -48,7 +48,7 @@ LOADED_TEXT: Final = (
 )
 
 
-class Exit(Exception):
+class EarlyExit(Exception):
     """The program ends with this exit code."""
 
     def __init__(self, code: int) -> None:
@@ -65,7 +65,7 @@ class Prepared:
 
 
 def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepared:
-    """Read, check and log the settings; `arguments` begins with the program's name. Raise Exit."""
+    """Read, check and log the settings; `arguments` begins with the program's name. Raise EarlyExit."""
     parsed = _read_arguments(arguments[1:])
     early = build_logger()  # for messages before the log settings are known
     try:
@@ -74,10 +74,10 @@ def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepare
     except ShadowedVariable as error:
         log_fatal(early, SHADOWED_TEXT, environment_variable=error.name)
         log_info(early, SHADOWED_ADVICE, flags=error.flags)
-        raise Exit(EXIT_REFUSED) from None
+        raise EarlyExit(EXIT_REFUSED) from None
     except ConfigError as error:
         _refuse(early, arguments, error)
-        raise Exit(EXIT_REFUSED) from None
+        raise EarlyExit(EXIT_REFUSED) from None
     finally:
         close_logger(early)
     _log_raised_timeouts(config, log)
@@ -97,31 +97,31 @@ def _log_raised_timeouts(config: Config, log: logging.Logger) -> None:
             log_info(log, f"{name} increased to minimum value: {format_duration(used)}")
 
 
-def _read_arguments(arguments: Sequence[str]) -> ParsedFlags:
+def _read_arguments(arguments: Sequence[str]) -> ParsedServerFlags:
     try:
         return parse_arguments(arguments)
     except HelpWanted:
         print(USAGE, file=sys.stderr)
         print(flags_text())
-        raise Exit(EXIT_OK) from None
+        raise EarlyExit(EXIT_OK) from None
     except UsageError as error:
         print(error, file=sys.stderr)
         print(USAGE, file=sys.stderr)
-        raise Exit(EXIT_USAGE) from None
+        raise EarlyExit(EXIT_USAGE) from None
 
 
-def _file_name(parsed: ParsedFlags, environment: Mapping[str, str]) -> str:
+def _file_name(parsed: ParsedServerFlags, environment: Mapping[str, str]) -> str:
     return str(parsed.values.get("config-file") or environment.get(CONFIG_FILE_VARIABLE, ""))
 
 
 def _gather(
-    parsed: ParsedFlags, arguments: Sequence[str], environment: Mapping[str, str], log: logging.Logger
+    parsed: ParsedServerFlags, arguments: Sequence[str], environment: Mapping[str, str], log: logging.Logger
 ) -> Config:
     if parsed.positional:
         raise ConfigError(f"'{parsed.positional[0]}' is not a valid flag")
     if parsed.values.get("version"):
         print(version_text(), end="")
-        raise Exit(EXIT_OK)
+        raise EarlyExit(EXIT_OK)
     path = _file_name(parsed, environment)
     if path:
         return config_of_file(_read_file(path))
@@ -131,7 +131,7 @@ def _gather(
     return config_of_flags(parsed)
 
 
-def _read_file(path: str) -> ParsedFlags:
+def _read_file(path: str) -> ParsedServerFlags:
     # Imported here because most members are configured by flags, and a YAML parser is large.
     from etcdkit.embed.settings.config_file import ConfigFileExit, read_config_file
 
@@ -139,7 +139,7 @@ def _read_file(path: str) -> ParsedFlags:
         return read_config_file(path)
     except ConfigFileExit as error:
         print(error, file=sys.stderr)
-        raise Exit(EXIT_REFUSED) from None
+        raise EarlyExit(EXIT_REFUSED) from None
 
 
 def _refuse(log: logging.Logger, arguments: Sequence[str], error: ConfigError) -> None:
@@ -152,7 +152,7 @@ def _refuse(log: logging.Logger, arguments: Sequence[str], error: ConfigError) -
 
 
 def _check(config: Config, arguments: Sequence[str], log: logging.Logger, *, path: str) -> Config:
-    """Return the completed settings. Raise Exit."""
+    """Return the completed settings. Raise EarlyExit."""
     fault = None if config.is_proxy else _find_start_fault(config)
     try:
         check_config(config)
@@ -160,7 +160,7 @@ def _check(config: Config, arguments: Sequence[str], log: logging.Logger, *, pat
         refuse_unsupported(config if fault is None else _without_faults(config))
     except ConfigError as error:
         _refuse(log, arguments, error)
-        raise Exit(EXIT_REFUSED) from None
+        raise EarlyExit(EXIT_REFUSED) from None
     if path:
         log_info(log, LOADED_TEXT, path=path)
     log_info(log, "Running: ", args=list(arguments))
@@ -200,7 +200,7 @@ def _check_place(config: Config, log: logging.Logger) -> None:
     has_wal, is_proxy = _has_wal(config), config.is_proxy
     if has_wal and is_proxy:
         log_fatal(log, "invalid datadir; both member and proxy directories exist")
-        raise Exit(EXIT_REFUSED)
+        raise EarlyExit(EXIT_REFUSED)
     if has_wal or os.path.isdir(config.proxy_path):
         dir_type = "proxy" if is_proxy else "member"
         log_info(log, "server has been already initialized", data_dir=config.data_dir, dir_type=dir_type)
@@ -219,7 +219,7 @@ def _check_listing(path: str, log: logging.Logger) -> None:
         operation = "readdirent" if isinstance(error, NotADirectoryError) else "open"
         reason = f"{operation} {path}: {(error.strerror or str(error)).lower()}"
         log_fatal(log, "failed to list data directory", dir=path, error=reason)
-        raise Exit(EXIT_REFUSED) from None
+        raise EarlyExit(EXIT_REFUSED) from None
 
 
 def _has_wal(config: Config) -> bool:
@@ -257,4 +257,4 @@ def _fail(log: logging.Logger, error: Exception) -> None:
     """Log a failed start with etcd's messages, and exit."""
     log_warn(log, "failed to start etcd", error=error)
     log_fatal(log, "discovery failed", error=error)
-    raise Exit(EXIT_REFUSED)
+    raise EarlyExit(EXIT_REFUSED)

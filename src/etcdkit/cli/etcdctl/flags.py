@@ -33,7 +33,7 @@ class FlagError(Exception):
     """The command line is invalid; the text is pflag's."""
 
 
-class Flag:
+class CommandFlag:
     """One flag of a command. `default` has the form in which a user would type it."""
 
     __slots__ = ("name", "kind", "default", "usage", "shorthand")
@@ -75,7 +75,7 @@ def _split_list(text: str) -> list[str]:
 class FlagSet:
     """The flags of a command."""
 
-    def __init__(self, flags: Sequence[Flag]) -> None:
+    def __init__(self, flags: Sequence[CommandFlag]) -> None:
         self.by_name = {flag.name: flag for flag in flags}
         self.by_shorthand = {flag.shorthand: flag for flag in flags if flag.shorthand}
 
@@ -194,7 +194,7 @@ class _Parser:
         self._at += 1
         return self._words[self._at - 1]
 
-    def _set(self, flag: Flag, text: str) -> None:
+    def _set(self, flag: CommandFlag, text: str) -> None:
         try:
             self._parsed.set(flag.name, text)
         except GoError as error:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from etcdkit.base.version import CLUSTER_VERSION, VERSION
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, CommandFlag
 from etcdkit.cli.etcdctl.table import ROOT, flags_of, inherited_flags, own_flags
 from etcdkit.cli.etcdctl.tree import Command
 
@@ -52,12 +52,12 @@ def _commands(command: Command) -> Iterable[tuple[str, str]]:
             yield child.name, child.summary
 
 
-def _flag_lines(flags: Iterable[Flag]) -> list[str]:
+def _flag_lines(flags: Iterable[CommandFlag]) -> list[str]:
     by_name = sorted(flags, key=lambda flag: flag.name)
     return _align([(_flag_head(flag), flag.usage) for flag in by_name], first_tabs=0)
 
 
-def _flag_head(flag: Flag) -> str:
+def _flag_head(flag: CommandFlag) -> str:
     short = f"-{flag.shorthand}, " if flag.shorthand else "    "
     if flag.kind == BOOL:
         return f"  {short}--{flag.name}[={flag.default}]"

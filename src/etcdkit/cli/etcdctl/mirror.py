@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 PAGE_KEYS: Final = 1000
 
 
-class Mirror:
+class MirrorJob:
     """One copy. `copied` counts keys and changes; another thread may read it."""
 
     def __init__(

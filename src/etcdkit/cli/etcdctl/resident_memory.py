@@ -6,7 +6,7 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.cli.etcdctl2.http import HttpFailed, HttpMessage, Limits, exchange
+from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import Url
 
@@ -38,7 +38,7 @@ def read_resident_bytes(text: str, context: ssl.SSLContext | None, *, seconds: f
 
     try:
         answer = exchange(url, HttpMessage("GET", "/metrics"), limits=Limits(until, until, inf), tls=tls)
-    except (HttpFailed, TimeoutError) as error:
+    except (NoResponse, TimeoutError) as error:
         raise MemoryUnknown(f"fetch error: {error}") from None
     for line in answer.body.decode("utf-8", "replace").splitlines():
         if line.startswith(METRIC + " "):

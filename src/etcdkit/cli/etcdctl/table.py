@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.cli.completion_command import completion_command
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, Flag, FlagSet
+from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagSet
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
 from etcdkit.cli.etcdctl.table_clusters import CHECK, MAKE_MIRROR
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
@@ -17,58 +17,58 @@ from etcdkit.cli.etcdctl.tree import Command
 HELP_FLAG_SHORTHAND: Final = "h"
 
 GLOBAL_FLAGS: Final = (
-    Flag("cacert", STRING, "", "CA bundle (file) that the servers' certificates are verified with"),
-    Flag("cert", STRING, "", "client certificate (file)"),
-    Flag("command-timeout", DURATION, "5s", "how long a short command may take, without dialling"),
-    Flag("debug", BOOL, "false", "print the settings and what the client does"),
-    Flag("dial-timeout", DURATION, "2s", "how long connecting to an endpoint may take"),
-    Flag("discovery-srv", STRING, "", "domain whose SRV records name the servers", "d"),
-    Flag("discovery-srv-name", STRING, "", "suffix of the SRV records' names"),
-    Flag("endpoints", STRINGS, "127.0.0.1:2379", "servers to talk to"),
-    Flag("hex", BOOL, "false", "print keys and values as hexadecimal bytes"),
-    Flag("insecure-discovery", BOOL, "true", "accept servers without TLS from --discovery-srv"),
-    Flag("insecure-skip-tls-verify", BOOL, "false", "do not verify the server's certificate (for tests only)"),
-    Flag("insecure-transport", BOOL, "true", "connect without TLS when no certificate is given"),
-    Flag("keepalive-time", DURATION, "2s", "silence after which a server is pinged, at least 10s (0: never)"),
-    Flag("keepalive-timeout", DURATION, "6s", "how long to wait for the answer to a ping"),
-    Flag("key", STRING, "", "key of the client certificate (file)"),
-    Flag("password", STRING, "", "password of --user, which then must not carry one"),
-    Flag("user", STRING, "", "user[:password]; asks for the password when it is missing"),
-    Flag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
+    CommandFlag("cacert", STRING, "", "CA bundle (file) that the servers' certificates are verified with"),
+    CommandFlag("cert", STRING, "", "client certificate (file)"),
+    CommandFlag("command-timeout", DURATION, "5s", "how long a short command may take, without dialling"),
+    CommandFlag("debug", BOOL, "false", "print the settings and what the client does"),
+    CommandFlag("dial-timeout", DURATION, "2s", "how long connecting to an endpoint may take"),
+    CommandFlag("discovery-srv", STRING, "", "domain whose SRV records name the servers", "d"),
+    CommandFlag("discovery-srv-name", STRING, "", "suffix of the SRV records' names"),
+    CommandFlag("endpoints", STRINGS, "127.0.0.1:2379", "servers to talk to"),
+    CommandFlag("hex", BOOL, "false", "print keys and values as hexadecimal bytes"),
+    CommandFlag("insecure-discovery", BOOL, "true", "accept servers without TLS from --discovery-srv"),
+    CommandFlag("insecure-skip-tls-verify", BOOL, "false", "do not verify the server's certificate (for tests only)"),
+    CommandFlag("insecure-transport", BOOL, "true", "connect without TLS when no certificate is given"),
+    CommandFlag("keepalive-time", DURATION, "2s", "silence after which a server is pinged, at least 10s (0: never)"),
+    CommandFlag("keepalive-timeout", DURATION, "6s", "how long to wait for the answer to a ping"),
+    CommandFlag("key", STRING, "", "key of the client certificate (file)"),
+    CommandFlag("password", STRING, "", "password of --user, which then must not carry one"),
+    CommandFlag("user", STRING, "", "user[:password]; asks for the password when it is missing"),
+    CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
 )
 
 GET_FLAGS: Final = (
-    Flag("consistency", STRING, "l", "l: linearizable, s: serializable (answered by one member alone)"),
-    Flag("count-only", BOOL, "false", "only count"),
-    Flag("from-key", BOOL, "false", "all keys from the given one on"),
-    Flag("keys-only", BOOL, "false", "keys without values"),
-    Flag("limit", INT, "0", "most results wanted (0: all)"),
-    Flag("order", STRING, "", "ASCEND or DESCEND"),
-    Flag("prefix", BOOL, "false", "all keys that begin with the given one"),
-    Flag("print-value-only", BOOL, "false", "values without keys (simple format only)"),
-    Flag("rev", INT, "0", "read as of this revision (0: now)"),
-    Flag("sort-by", STRING, "", "CREATE, KEY, MODIFY, VALUE or VERSION"),
+    CommandFlag("consistency", STRING, "l", "l: linearizable, s: serializable (answered by one member alone)"),
+    CommandFlag("count-only", BOOL, "false", "only count"),
+    CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
+    CommandFlag("keys-only", BOOL, "false", "keys without values"),
+    CommandFlag("limit", INT, "0", "most results wanted (0: all)"),
+    CommandFlag("order", STRING, "", "ASCEND or DESCEND"),
+    CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
+    CommandFlag("print-value-only", BOOL, "false", "values without keys (simple format only)"),
+    CommandFlag("rev", INT, "0", "read as of this revision (0: now)"),
+    CommandFlag("sort-by", STRING, "", "CREATE, KEY, MODIFY, VALUE or VERSION"),
 )
 
 PUT_FLAGS: Final = (
-    Flag("ignore-lease", BOOL, "false", "keep the key's lease"),
-    Flag("ignore-value", BOOL, "false", "keep the key's value"),
-    Flag("lease", STRING, "0", "lease (hexadecimal) to attach the key to"),
-    Flag("prev-kv", BOOL, "false", "print what was there before"),
+    CommandFlag("ignore-lease", BOOL, "false", "keep the key's lease"),
+    CommandFlag("ignore-value", BOOL, "false", "keep the key's value"),
+    CommandFlag("lease", STRING, "0", "lease (hexadecimal) to attach the key to"),
+    CommandFlag("prev-kv", BOOL, "false", "print what was there before"),
 )
 
 DEL_FLAGS: Final = (
-    Flag("from-key", BOOL, "false", "all keys from the given one on"),
-    Flag("prefix", BOOL, "false", "all keys that begin with the given one"),
-    Flag("prev-kv", BOOL, "false", "print what was deleted"),
+    CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
+    CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
+    CommandFlag("prev-kv", BOOL, "false", "print what was deleted"),
 )
 
 WATCH_FLAGS: Final = (
-    Flag("interactive", BOOL, "false", "read watch commands from standard input", "i"),
-    Flag("prefix", BOOL, "false", "all keys that begin with the given one"),
-    Flag("prev-kv", BOOL, "false", "print what was there before each event"),
-    Flag("progress-notify", BOOL, "false", "let the server report its revision from time to time"),
-    Flag("rev", INT, "0", "first revision to watch (0: from now on)"),
+    CommandFlag("interactive", BOOL, "false", "read watch commands from standard input", "i"),
+    CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
+    CommandFlag("prev-kv", BOOL, "false", "print what was there before each event"),
+    CommandFlag("progress-notify", BOOL, "false", "let the server report its revision from time to time"),
+    CommandFlag("rev", INT, "0", "first revision to watch (0: from now on)"),
 )
 
 PUT_DETAILS: Final = """A value that begins with '-' must stand behind '--':
@@ -102,7 +102,7 @@ LEASE: Final = Command(
             "timetolive",
             "<leaseID> [options]",
             "Shows the time a lease has left",
-            flags=(Flag("keys", BOOL, "false", "also list the keys attached to it"),),
+            flags=(CommandFlag("keys", BOOL, "false", "also list the keys attached to it"),),
             module="lease",
             function="run_time_to_live",
         ),
@@ -111,7 +111,7 @@ LEASE: Final = Command(
             "keep-alive",
             "[options] <leaseID>",
             "Renews a lease until interrupted",
-            flags=(Flag("once", BOOL, "false", "renew once, then exit"),),
+            flags=(CommandFlag("once", BOOL, "false", "renew once, then exit"),),
             module="lease",
             function="run_keep_alive",
         ),
@@ -144,7 +144,7 @@ ENDPOINT: Final = Command(
             "hashkv",
             "",
             "Shows a hash of the key history of each endpoint",
-            flags=(Flag("rev", INT, "0", "hash up to this revision (0: all)"),),
+            flags=(CommandFlag("rev", INT, "0", "hash up to this revision (0: all)"),),
             module="endpoint",
             function="run_hash_kv",
         ),
@@ -161,8 +161,8 @@ MEMBER: Final = Command(
             "<memberName> [options]",
             "Makes a new member known, which is started afterwards",
             flags=(
-                Flag("learner", BOOL, "false", "the member follows and does not vote until it is promoted"),
-                Flag("peer-urls", STRING, "", "where the other members will reach it (comma separated)"),
+                CommandFlag("learner", BOOL, "false", "the member follows and does not vote until it is promoted"),
+                CommandFlag("peer-urls", STRING, "", "where the other members will reach it (comma separated)"),
             ),
             module="member",
             function="run_add",
@@ -172,7 +172,7 @@ MEMBER: Final = Command(
             "update",
             "<memberID> [options]",
             "Changes where the other members reach a member",
-            flags=(Flag("peer-urls", STRING, "", "its peer URLs from now on (comma separated)"),),
+            flags=(CommandFlag("peer-urls", STRING, "", "its peer URLs from now on (comma separated)"),),
             module="member",
             function="run_update",
         ),
@@ -231,14 +231,14 @@ ROOT: Final = Command(
             "txn",
             "[options]",
             "Does several things as one step, if comparisons hold",
-            flags=(Flag("interactive", BOOL, "false", "prompt for each part", "i"),),
+            flags=(CommandFlag("interactive", BOOL, "false", "prompt for each part", "i"),),
             module="txn",
         ),
         Command(
             "compaction",
             "[options] <revision>",
             "Forgets the history before a revision",
-            flags=(Flag("physical", BOOL, "false", "wait until the old revisions are off the disk"),),
+            flags=(CommandFlag("physical", BOOL, "false", "wait until the old revisions are off the disk"),),
             module="compaction",
         ),
         Command(
@@ -270,7 +270,7 @@ ROOT: Final = Command(
             "<lockname> [exec-command arg1 arg2 ...]",
             "Holds a lock until interrupted, or while a command runs",
             details=LOCK_DETAILS,
-            flags=(Flag("ttl", INT, "10", "seconds after which the lock is free if this program dies"),),
+            flags=(CommandFlag("ttl", INT, "10", "seconds after which the lock is free if this program dies"),),
             module="lock",
         ),
         Command(
@@ -278,7 +278,7 @@ ROOT: Final = Command(
             "<election-name> [proposal]",
             "Takes part in an election, or follows it",
             details=ELECT_DETAILS,
-            flags=(Flag("listen", BOOL, "false", "only print the leaders and their proposals", "l"),),
+            flags=(CommandFlag("listen", BOOL, "false", "only print the leaders and their proposals", "l"),),
             module="elect",
         ),
         AUTH,
@@ -292,7 +292,7 @@ ROOT: Final = Command(
             "[options]",
             "Shows the cluster in a browser",
             details=DASHBOARD_DETAILS,
-            flags=(Flag("port", INT, "0", "port on 127.0.0.1 (0: any free one)"),),
+            flags=(CommandFlag("port", INT, "0", "port on 127.0.0.1 (0: any free one)"),),
             module="dashboard",
         ),
         Command("help", "[command]", "Explains a command", details="etcdctl help [path to command]", module="help"),
@@ -300,18 +300,18 @@ ROOT: Final = Command(
 )
 
 
-def own_flags(path: list[Command]) -> list[Flag]:
+def own_flags(path: list[Command]) -> list[CommandFlag]:
     """Return only the flags of the last command, including `--help`."""
     command = path[-1]
-    return [*command.flags, Flag("help", BOOL, "false", f"help for {command.name}", HELP_FLAG_SHORTHAND)]
+    return [*command.flags, CommandFlag("help", BOOL, "false", f"help for {command.name}", HELP_FLAG_SHORTHAND)]
 
 
-def inherited_flags(path: list[Command]) -> list[Flag]:
+def inherited_flags(path: list[Command]) -> list[CommandFlag]:
     """Return the flags that the last command inherits from its groups and from etcdctl itself."""
     return [*GLOBAL_FLAGS, *(flag for group in path[:-1] for flag in group.flags)]
 
 
-def flags_of(path: list[Command]) -> list[Flag]:
+def flags_of(path: list[Command]) -> list[CommandFlag]:
     """Return all flags of a command."""
     return own_flags(path) + inherited_flags(path)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 
 AUTH: Final = Command(
@@ -28,9 +28,11 @@ USER: Final = Command(
             "<user name or user:password> [options]",
             "Adds a user",
             flags=(
-                Flag("interactive", BOOL, "true", "ask for the password twice; otherwise read one word from stdin"),
-                Flag("new-user-password", STRING, "", "the password"),
-                Flag("no-password", BOOL, "false", "a user who can only come with a certificate"),
+                CommandFlag(
+                    "interactive", BOOL, "true", "ask for the password twice; otherwise read one word from stdin"
+                ),
+                CommandFlag("new-user-password", STRING, "", "the password"),
+                CommandFlag("no-password", BOOL, "false", "a user who can only come with a certificate"),
             ),
             module="user",
             function="run_add",
@@ -40,7 +42,7 @@ USER: Final = Command(
             "get",
             "<user name> [options]",
             "Shows a user's roles",
-            flags=(Flag("detail", BOOL, "false", "also what each role permits"),),
+            flags=(CommandFlag("detail", BOOL, "false", "also what each role permits"),),
             module="user",
             function="run_get",
         ),
@@ -50,7 +52,9 @@ USER: Final = Command(
             "<user name> [options]",
             "Changes a user's password",
             flags=(
-                Flag("interactive", BOOL, "true", "ask for the password twice; otherwise read one word from stdin"),
+                CommandFlag(
+                    "interactive", BOOL, "true", "ask for the password twice; otherwise read one word from stdin"
+                ),
             ),
             module="user",
             function="run_passwd",
@@ -69,8 +73,8 @@ USER: Final = Command(
 )
 
 RANGE_FLAGS: Final = (
-    Flag("from-key", BOOL, "false", "all keys from the given one on"),
-    Flag("prefix", BOOL, "false", "all keys that begin with the given one"),
+    CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
+    CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
 )
 
 ROLE: Final = Command(

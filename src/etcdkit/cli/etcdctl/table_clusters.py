@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, UINT, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, UINT, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 
 MAKE_MIRROR: Final = Command(
@@ -13,28 +13,32 @@ MAKE_MIRROR: Final = Command(
     "Keeps a copy of keys in another cluster",
     details="The destination is one endpoint. Keys that only the destination has are left alone.",
     flags=(
-        Flag("dest-cacert", STRING, "", "CA bundle (file) that the destination's certificate is verified with"),
-        Flag("dest-cert", STRING, "", "client certificate for the destination (file)"),
-        Flag("dest-insecure-transport", BOOL, "true", "connect to it without TLS when no certificate is given"),
-        Flag("dest-key", STRING, "", "key of that client certificate (file)"),
-        Flag("dest-password", STRING, "", "password of --dest-user, which then must not carry one"),
-        Flag("dest-prefix", STRING, "", "what keys begin with in the destination, in place of --prefix"),
-        Flag("dest-user", STRING, "", "user[:password] for the destination; asks for the password when it is missing"),
-        Flag("max-txn-ops", UINT, "128", "most changes in one transaction; a larger revision is split (0: never)"),
-        Flag("no-dest-prefix", BOOL, "false", "copy keys without what --prefix says"),
-        Flag("prefix", STRING, "", "copy only the keys that begin with it"),
-        Flag("rev", INT, "0", "copy only the changes from this revision on (0: all keys, then changes)"),
+        CommandFlag("dest-cacert", STRING, "", "CA bundle (file) that the destination's certificate is verified with"),
+        CommandFlag("dest-cert", STRING, "", "client certificate for the destination (file)"),
+        CommandFlag("dest-insecure-transport", BOOL, "true", "connect to it without TLS when no certificate is given"),
+        CommandFlag("dest-key", STRING, "", "key of that client certificate (file)"),
+        CommandFlag("dest-password", STRING, "", "password of --dest-user, which then must not carry one"),
+        CommandFlag("dest-prefix", STRING, "", "what keys begin with in the destination, in place of --prefix"),
+        CommandFlag(
+            "dest-user", STRING, "", "user[:password] for the destination; asks for the password when it is missing"
+        ),
+        CommandFlag(
+            "max-txn-ops", UINT, "128", "most changes in one transaction; a larger revision is split (0: never)"
+        ),
+        CommandFlag("no-dest-prefix", BOOL, "false", "copy keys without what --prefix says"),
+        CommandFlag("prefix", STRING, "", "copy only the keys that begin with it"),
+        CommandFlag("rev", INT, "0", "copy only the changes from this revision on (0: all keys, then changes)"),
     ),
     module="make_mirror",
 )
 
 
-def _check_flags(prefix: str) -> tuple[Flag, ...]:
+def _check_flags(prefix: str) -> tuple[CommandFlag, ...]:
     return (
-        Flag("auto-compact", BOOL, "false", "compact the history afterwards"),
-        Flag("auto-defrag", BOOL, "false", "defragment all endpoints afterwards"),
-        Flag("load", STRING, "s", "how much is written: s(small), m(medium), l(large) or xl(xLarge)"),
-        Flag("prefix", STRING, prefix, "what the written keys begin with; there must be no such key"),
+        CommandFlag("auto-compact", BOOL, "false", "compact the history afterwards"),
+        CommandFlag("auto-defrag", BOOL, "false", "defragment all endpoints afterwards"),
+        CommandFlag("load", STRING, "s", "how much is written: s(small), m(medium), l(large) or xl(xLarge)"),
+        CommandFlag("prefix", STRING, prefix, "what the written keys begin with; there must be no such key"),
     )
 
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
 
-CLUSTER_FLAG: Final = Flag("cluster", BOOL, "false", "ask all members of the cluster's member list")
+CLUSTER_FLAG: Final = CommandFlag("cluster", BOOL, "false", "ask all members of the cluster's member list")
 
 DEFRAG_FLAGS: Final = (
     CLUSTER_FLAG,
-    Flag("data-dir", STRING, "", "first, the data directory of a stopped member"),
-    Flag("rolling", BOOL, "false", "with --cluster: the leader last, and only while all members are healthy"),
-    Flag("min-free", STRING, "0", "with --rolling: skip members with less free space (10%, 200MB)"),
-    Flag("disarm", BOOL, "false", "with --rolling: disarm the alarms NOSPACE afterwards"),
+    CommandFlag("data-dir", STRING, "", "first, the data directory of a stopped member"),
+    CommandFlag("rolling", BOOL, "false", "with --cluster: the leader last, and only while all members are healthy"),
+    CommandFlag("min-free", STRING, "0", "with --rolling: skip members with less free space (10%, 200MB)"),
+    CommandFlag("disarm", BOOL, "false", "with --rolling: disarm the alarms NOSPACE afterwards"),
 )
 
 DEFRAG_DETAILS: Final = """A member does not answer while it works on this. With --rolling the next one begins only when
@@ -32,11 +32,15 @@ DEFRAG: Final = Command(
 
 # One of them turns the file of `snapshot save` into a folder.
 BACKUP_FLAGS: Final = (
-    Flag("every", DURATION, "0s", "save into a folder, again and again, with this time between two archives"),
-    Flag("keep", INT, "0", "save into a folder, and remove all but so many archives afterwards (0: none)"),
-    Flag("incremental", BOOL, "false", "save into a folder only what is new since the last archive, with its times"),
-    Flag("full-every", DURATION, "24h", "with --incremental: the time between two full archives"),
-    Flag("metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"),
+    CommandFlag("every", DURATION, "0s", "save into a folder, again and again, with this time between two archives"),
+    CommandFlag("keep", INT, "0", "save into a folder, and remove all but so many archives afterwards (0: none)"),
+    CommandFlag(
+        "incremental", BOOL, "false", "save into a folder only what is new since the last archive, with its times"
+    ),
+    CommandFlag("full-every", DURATION, "24h", "with --incremental: the time between two full archives"),
+    CommandFlag(
+        "metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"
+    ),
 )
 
 SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a folder. Each archive is read

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, Flag, FlagSet
+from etcdkit.cli.etcdctl.flags import BOOL, CommandFlag, FlagSet
 
 # The maximum number of wrong letters for a suggested name.
 SUGGESTION_DISTANCE_MAX: Final = 2
@@ -47,7 +47,7 @@ class Command:
         summary: str,
         *,
         details: str = "",
-        flags: Sequence[Flag] = (),
+        flags: Sequence[CommandFlag] = (),
         module: str = "",
         function: str = "run",
         children: Sequence[Command] = (),

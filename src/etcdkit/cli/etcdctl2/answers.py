@@ -6,10 +6,10 @@ import json
 from typing import Any
 
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.http import HttpAnswer
+from etcdkit.cli.etcdctl2.http import V2Response
 
 
-def read_record(answer: HttpAnswer) -> dict[str, Any]:
+def read_record(answer: V2Response) -> dict[str, Any]:
     """Return the JSON object of an answer. Raise ClientError."""
     text = answer.body.decode("utf-8", "replace")
     try:
@@ -24,13 +24,13 @@ def read_record(answer: HttpAnswer) -> dict[str, Any]:
     return record
 
 
-def check_status(answer: HttpAnswer, *expected: int) -> None:
+def check_status(answer: V2Response, *expected: int) -> None:
     """Raise ClientError unless the status is one of these."""
     if answer.status not in expected:
         raise ClientError(f"unexpected status code {answer.status}")
 
 
-def check_message(answer: HttpAnswer, *expected: int) -> None:
+def check_message(answer: V2Response, *expected: int) -> None:
     """Raise the error in the body unless the status is one of these."""
     if answer.status not in expected:
         raise ClientError(str(read_record(answer).get("message", "")))

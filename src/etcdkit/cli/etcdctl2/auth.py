@@ -9,13 +9,13 @@ import json
 from typing import Any, Final, NamedTuple
 
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
-from etcdkit.cli.etcdctl2.client import JSON, ClientV2, Request
+from etcdkit.cli.etcdctl2.client import JSON, ClientV2, V2ClientRequest
 from etcdkit.cli.etcdctl2.keys import clean_path
 
 AUTH_PATH: Final = "/v2/auth"
 
 
-class Role(NamedTuple):
+class RolePaths(NamedTuple):
     """A role with the paths that it may read, and write."""
 
     name: str
@@ -23,7 +23,7 @@ class Role(NamedTuple):
     write: list[str]
 
 
-class Auth:
+class V2AuthClient:
     """Users and roles of the cluster. Every method raises ClientError; `until` as in Client.ask."""
 
     def __init__(self, client: ClientV2) -> None:
@@ -31,13 +31,13 @@ class Auth:
 
     def switch(self, until: float, *, on: bool) -> None:
         """Switch authentication on or off."""
-        answer = self._client.ask(Request("PUT" if on else "DELETE", f"{AUTH_PATH}/enable"), until)
+        answer = self._client.ask(V2ClientRequest("PUT" if on else "DELETE", f"{AUTH_PATH}/enable"), until)
         check_message(answer, 200, 201)
 
     # ---- users
 
     def list_users(self, until: float) -> list[str]:
-        answer = self._client.ask(Request("GET", f"{AUTH_PATH}/users", content_type=JSON), until)
+        answer = self._client.ask(V2ClientRequest("GET", f"{AUTH_PATH}/users", content_type=JSON), until)
         check_message(answer, 200)
         return [str(record.get("user", "")) for record in read_record(answer).get("users") or []]
 
@@ -63,7 +63,7 @@ class Auth:
     # ---- roles
 
     def list_roles(self, until: float) -> list[str]:
-        answer = self._client.ask(Request("GET", f"{AUTH_PATH}/roles", content_type=JSON), until)
+        answer = self._client.ask(V2ClientRequest("GET", f"{AUTH_PATH}/roles", content_type=JSON), until)
         check_status(answer, 200)
         return [str(record.get("role", "")) for record in read_record(answer).get("roles") or []]
 
@@ -73,29 +73,31 @@ class Auth:
     def remove_role(self, name: str, until: float) -> None:
         check_message(self._client.ask(_request("DELETE", "roles", name), until), 200, 201)
 
-    def get_role(self, name: str, until: float) -> Role:
+    def get_role(self, name: str, until: float) -> RolePaths:
         return self._read_role(_request("GET", "roles", name), until)
 
-    def change_role(self, name: str, change: str, *, read: list[str], write: list[str], until: float) -> Role:
+    def change_role(self, name: str, change: str, *, read: list[str], write: list[str], until: float) -> RolePaths:
         """`grant` or `revoke` paths; return the role after the change."""
         record = {**_role_record(name), change: {"kv": {"read": read or None, "write": write or None}}}
         return self._read_role(_request("PUT", "roles", name, record), until)
 
-    def _read_role(self, request: Request, until: float) -> Role:
+    def _read_role(self, request: V2ClientRequest, until: float) -> RolePaths:
         answer = self._client.ask(request, until)
         check_message(answer, 200)
         record = read_record(answer)
         permissions = (record.get("permissions") or {}).get("kv") or {}
-        return Role(str(record.get("role", "")), read_strings(permissions, "read"), read_strings(permissions, "write"))
+        return RolePaths(
+            str(record.get("role", "")), read_strings(permissions, "read"), read_strings(permissions, "write")
+        )
 
 
 def _role_record(name: str) -> dict[str, Any]:
     return {"role": name, "permissions": {"kv": {"read": None, "write": None}}}
 
 
-def _request(method: str, kind: str, name: str, record: dict[str, Any] | None = None) -> Request:
+def _request(method: str, kind: str, name: str, record: dict[str, Any] | None = None) -> V2ClientRequest:
     path = clean_path(f"{AUTH_PATH}/{kind}/{name}").rstrip("/")
     if record is None:
-        return Request(method, path)
+        return V2ClientRequest(method, path)
     body = json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
-    return Request(method, path, body=body, content_type=JSON)
+    return V2ClientRequest(method, path, body=body, content_type=JSON)

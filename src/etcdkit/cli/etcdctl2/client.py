@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from etcdkit.cli.etcdctl.go_text import quote as quote_bytes
-from etcdkit.cli.etcdctl2.http import HttpAnswer, HttpFailed, HttpMessage, Limits, TlsMaker, exchange
+from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
 from etcdkit.embed.settings.urls import Url, UrlError, parse_url
 
 REDIRECTIONS_MAX: Final = 10
@@ -48,14 +48,14 @@ class ClusterUnavailable(ClientError):
         self.details = "".join(numbered)
 
 
-class DeadlineExceeded(ClientError):
+class CommandTimedOut(ClientError):
     """The time for the whole command is over, even if endpoints are left."""
 
     def __init__(self) -> None:
         super().__init__("context deadline exceeded", is_connection=True)
 
 
-class Request(NamedTuple):
+class V2ClientRequest(NamedTuple):
     """One request. `path` is absolute and clean; `body` is None if the method has none."""
 
     method: str
@@ -99,14 +99,14 @@ class ClientV2:
             self.endpoints = sorted(endpoints, key=lambda endpoint: os.urandom(8))
             self._first = 0
 
-    def ask(self, request: Request, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
+    def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> V2Response:
         """Return the first answer. `until` is a time of time.monotonic. Raise ClientError."""
         errors: list[ClientError] = []
         for distance in range(len(self.endpoints)):
             at = (self._first + distance) % len(self.endpoints)
             try:
                 answer = self._ask_member(self.endpoints[at], request, until)
-            except DeadlineExceeded:
+            except CommandTimedOut:
                 raise
             except ClientError as error:
                 errors.append(error)
@@ -118,10 +118,10 @@ class ClientV2:
             return answer
         raise ClusterUnavailable(errors)
 
-    def _ask_member(self, endpoint: str, request: Request, until: float) -> HttpAnswer:
+    def _ask_member(self, endpoint: str, request: V2ClientRequest, until: float) -> V2Response:
         try:
             answer = self._follow(endpoint, request, until)
-        except HttpFailed as error:
+        except NoResponse as error:
             raise ClientError(str(error), is_connection=error.is_connection) from None
         if answer.status // 100 != 5:
             return answer
@@ -129,7 +129,7 @@ class ClientV2:
             raise ClientError(f"client: etcd member {endpoint} has no leader")
         raise ClientError(f"client: etcd member {endpoint} returns server error [{_phrase(answer.status)}]")
 
-    def _follow(self, endpoint: str, request: Request, until: float) -> HttpAnswer:
+    def _follow(self, endpoint: str, request: V2ClientRequest, until: float) -> V2Response:
         """Return the answer after following all redirects."""
         target = parse_url(endpoint)
         path = target.path.rstrip("/") + quote(os.fsencode(request.path), safe=PATH_SAFE)
@@ -150,7 +150,7 @@ class ClientV2:
             path = (target.path or "/") + query[1] + query[2]
         raise ClientError("client: too many redirects")
 
-    def _send(self, endpoint: str, target: Url, path: str, request: Request, until: float) -> HttpAnswer:
+    def _send(self, endpoint: str, target: Url, path: str, request: V2ClientRequest, until: float) -> V2Response:
         if self.trace is not None:
             body = "" if request.body is None else f" -d {quote_bytes(request.body)}"
             self.trace(f"cURL Command: curl -X {request.method} {target.scheme}://{target.host}{path}{body}")
@@ -164,7 +164,7 @@ class ClientV2:
         except TimeoutError:
             if monotonic() < until:
                 raise ClientError(f"client: endpoint {endpoint} exceeded header timeout") from None
-            raise DeadlineExceeded from None
+            raise CommandTimedOut from None
 
 
 def _phrase(status: int) -> str:

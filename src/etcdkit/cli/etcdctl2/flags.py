@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRINGS, Flag, FlagError, FlagSet, FlagValue, ParsedFlags
+from etcdkit.cli.etcdctl.flags import BOOL, STRINGS, CommandFlag, FlagError, FlagSet, FlagValue, ParsedFlags
 from etcdkit.cli.etcdctl.go_text import GoError, quote_text
 
 
@@ -23,7 +23,7 @@ class TwoForms(FlagError):
     """A flag was given by both of its names."""
 
 
-class RepeatedFlag(Flag):
+class RepeatedFlag(CommandFlag):
     """A flag that may be given several times. Commas are part of the value."""
 
     def __init__(self, name: str, usage: str) -> None:
@@ -33,12 +33,12 @@ class RepeatedFlag(Flag):
         return [text]
 
 
-def names_of(flag: Flag) -> list[str]:
+def names_of(flag: CommandFlag) -> list[str]:
     """Return the flag's names, the long one first."""
     return [flag.name, flag.shorthand] if flag.shorthand else [flag.name]
 
 
-def parse_group_flags(flags: Sequence[Flag], words: Sequence[str]) -> ParsedFlags:
+def parse_group_flags(flags: Sequence[CommandFlag], words: Sequence[str]) -> ParsedFlags:
     """Parse flags up to the first argument; this and all following words are the arguments. Raise FlagError."""
     parser = _Parser(flags)
     try:
@@ -50,7 +50,7 @@ def parse_group_flags(flags: Sequence[Flag], words: Sequence[str]) -> ParsedFlag
     return parser.parsed
 
 
-def parse_command_flags(flags: Sequence[Flag], words: Sequence[str]) -> ParsedFlags:
+def parse_command_flags(flags: Sequence[CommandFlag], words: Sequence[str]) -> ParsedFlags:
     """Parse flags at any position. `dash_index` is the number of arguments before `--`. Raise FlagError."""
     parser = _Parser(flags)
     moved, arguments, dash_index = _sort_words(parser.by_name, words)
@@ -60,7 +60,7 @@ def parse_command_flags(flags: Sequence[Flag], words: Sequence[str]) -> ParsedFl
     return parser.parsed
 
 
-def _sort_words(by_name: dict[str, Flag], words: Sequence[str]) -> tuple[list[str], list[str], int | None]:
+def _sort_words(by_name: dict[str, CommandFlag], words: Sequence[str]) -> tuple[list[str], list[str], int | None]:
     """Return the flags with the words after them, the other words, and how many of these came before `--`."""
     flags: list[str] = []
     others: list[str] = []
@@ -80,7 +80,7 @@ def _sort_words(by_name: dict[str, Flag], words: Sequence[str]) -> tuple[list[st
     return flags, others, None
 
 
-def _is_flag(by_name: dict[str, Flag], word: str) -> bool:
+def _is_flag(by_name: dict[str, CommandFlag], word: str) -> bool:
     if word in ("-", "--") or not word.startswith("-"):
         return False
     name = word[2:] if word.startswith("--") else word[1:]
@@ -90,7 +90,7 @@ def _is_flag(by_name: dict[str, Flag], word: str) -> bool:
 class _Parser:
     """One pass over the words of a command line."""
 
-    def __init__(self, flags: Sequence[Flag]) -> None:
+    def __init__(self, flags: Sequence[CommandFlag]) -> None:
         self.by_name = {name: flag for flag in flags for name in names_of(flag)}
         self.parsed = ParsedFlags(FlagSet(flags))
         self._flags = flags

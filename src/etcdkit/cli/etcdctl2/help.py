@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from etcdkit.base.version import VERSION
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdctl2.flags import names_of
@@ -19,7 +19,7 @@ from etcdkit.cli.etcdctl2.flags import names_of
 INDENT: Final = "   "
 
 
-def app_text(name: str, summary: str, commands: Sequence[Command], flags: Sequence[Flag]) -> str:
+def app_text(name: str, summary: str, commands: Sequence[Command], flags: Sequence[CommandFlag]) -> str:
     """Return the help page of the program; also of a group, as printed by its `help` command."""
     return "\n".join(
         [
@@ -31,7 +31,7 @@ def app_text(name: str, summary: str, commands: Sequence[Command], flags: Sequen
     )
 
 
-def group_text(name: str, summary: str, commands: Sequence[Command], flags: Sequence[Flag]) -> str:
+def group_text(name: str, summary: str, commands: Sequence[Command], flags: Sequence[CommandFlag]) -> str:
     """Return the help page of a group."""
     return "\n".join(
         [
@@ -65,11 +65,11 @@ def _names(command: Command) -> list[str]:
     return ["help", "h"] if command.name == "help" else [command.name]
 
 
-def _flag_lines(flags: Iterable[Flag]) -> list[str]:
+def _flag_lines(flags: Iterable[CommandFlag]) -> list[str]:
     return _align([_flag_row(flag) for flag in flags])
 
 
-def _flag_row(flag: Flag) -> tuple[str, str]:
+def _flag_row(flag: CommandFlag) -> tuple[str, str]:
     before, _, rest = flag.usage.partition("`")
     placeholder, _, after = rest.partition("`")
     value = "" if flag.kind == BOOL else f" {placeholder or 'value'}"

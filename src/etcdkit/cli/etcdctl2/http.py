@@ -34,7 +34,7 @@ BODY_BYTES_MAX: Final = (1 << 31) - 1
 DEFAULT_PORTS: Final = {"http": "80", "https": "443"}
 
 
-class HttpFailed(Exception):
+class NoResponse(Exception):
     """There is no response. `is_connection`: the server could not be reached, or the connection was cut."""
 
     def __init__(self, text: str, *, is_connection: bool = False) -> None:
@@ -43,7 +43,7 @@ class HttpFailed(Exception):
 
 
 class Limits(NamedTuple):
-    """Deadlines by time.monotonic, `inf` for none. The first two raise TimeoutError, the last one HttpFailed."""
+    """Deadlines by time.monotonic, `inf` for none. The first two raise TimeoutError, the last one NoResponse."""
 
     head: float  # for the head of the response
     whole: float  # for the whole response
@@ -59,7 +59,7 @@ class HttpMessage(NamedTuple):
     body: bytes | None = None
 
 
-class HttpAnswer(NamedTuple):
+class V2Response(NamedTuple):
     """A whole answer."""
 
     status: int
@@ -67,8 +67,8 @@ class HttpAnswer(NamedTuple):
     body: bytes = b""
 
 
-def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> HttpAnswer:
-    """Send a request to the server of `url`; return its answer, whatever its status. Raise HttpFailed, TimeoutError."""
+def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> V2Response:
+    """Send a request to the server of `url`; return its answer, whatever its status. Raise NoResponse, TimeoutError."""
     connection = _connect_unix(url, limits) if url.is_socket else _connect_tcp(url, limits)
     if url.is_secure:
         connection = _start_tls(connection, url, limits, tls)
@@ -102,20 +102,20 @@ def _left(instant: float) -> float | None:
 
 def _connect_tcp(url: Url, limits: Limits) -> socket.socket:
     if url.scheme not in DEFAULT_PORTS:
-        raise HttpFailed(f"unsupported protocol scheme {quote(url.scheme.encode())}")
+        raise NoResponse(f"unsupported protocol scheme {quote(url.scheme.encode())}")
     if not url.host:
-        raise HttpFailed("http: no Host in request URL")
+        raise NoResponse("http: no Host in request URL")
     host, port = _split_host(url)
     try:
         found = socket.getaddrinfo(host, port or DEFAULT_PORTS[url.scheme], type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):  # UnicodeError: a name that cannot be looked up, such as a..b
-        raise HttpFailed(f"dial tcp: lookup {host}: no such host", is_connection=True) from None
-    first: HttpFailed | None = None
+        raise NoResponse(f"dial tcp: lookup {host}: no such host", is_connection=True) from None
+    first: NoResponse | None = None
     for family, _, _, _, address in found:
         shown = f"[{address[0]!s}]:{address[1]!s}" if family == socket.AF_INET6 else f"{address[0]!s}:{address[1]!s}"
         try:
             return _dial(family, address, f"tcp {shown}", limits)
-        except HttpFailed as error:
+        except NoResponse as error:
             first = first or error
     assert first is not None
     raise first
@@ -144,10 +144,10 @@ def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limit
         connection.close()
         if until < limits.dial:
             raise
-        raise HttpFailed(f"dial {shown}: i/o timeout", is_connection=True) from None
+        raise NoResponse(f"dial {shown}: i/o timeout", is_connection=True) from None
     except OSError as error:
         connection.close()
-        raise HttpFailed(f"dial {shown}: connect: {(error.strerror or '').lower()}", is_connection=True) from None
+        raise NoResponse(f"dial {shown}: connect: {(error.strerror or '').lower()}", is_connection=True) from None
 
 
 def _start_tls(connection: socket.socket, url: Url, limits: Limits, tls: TlsMaker) -> socket.socket:
@@ -160,9 +160,9 @@ def _start_tls(connection: socket.socket, url: Url, limits: Limits, tls: TlsMake
         connection.settimeout(_left(min(limits.head, limits.whole)))
         return context.wrap_socket(connection, server_hostname=name)
     except (ssl.SSLEOFError, ConnectionResetError):
-        raise HttpFailed("EOF") from None
+        raise NoResponse("EOF") from None
     except ssl.SSLError as error:
-        raise HttpFailed(handshake_reason(error.reason, getattr(error, "verify_message", ""))) from None
+        raise NoResponse(handshake_reason(error.reason, getattr(error, "verify_message", ""))) from None
 
 
 class _Incoming(io.RawIOBase):
@@ -191,12 +191,12 @@ class _Incoming(io.RawIOBase):
         except OSError as error:
             raise _read_failure(self._connection, error) from None
         if not count and not self.has_head:
-            raise _broken("unexpected EOF") if self._has_begun else HttpFailed("EOF")
+            raise _broken("unexpected EOF") if self._has_begun else NoResponse("EOF")
         self._has_begun = True
         return count
 
 
-def _read_answer(connection: socket.socket, limits: Limits) -> HttpAnswer:
+def _read_answer(connection: socket.socket, limits: Limits) -> V2Response:
     incoming = _Incoming(connection, limits)
     with HTTPResponse(cast(socket.socket, incoming)) as response:
         try:
@@ -207,7 +207,7 @@ def _read_answer(connection: socket.socket, limits: Limits) -> HttpAnswer:
             raise _broken(str(error)) from None
         incoming.has_head = True
         headers = {name.lower(): value for name, value in response.getheaders()}
-        return HttpAnswer(response.status, headers, _read_body(response))
+        return V2Response(response.status, headers, _read_body(response))
 
 
 def _read_body(response: HTTPResponse) -> bytes:
@@ -220,23 +220,23 @@ def _read_body(response: HTTPResponse) -> bytes:
             if size > BODY_BYTES_MAX:
                 raise _broken(f"the body of an answer is longer than {BODY_BYTES_MAX} bytes")
     except IncompleteRead:
-        raise HttpFailed("unexpected EOF") from None
+        raise NoResponse("unexpected EOF") from None
     if response.length:  # what a body with a known length still lacks
-        raise HttpFailed("unexpected EOF")
+        raise NoResponse("unexpected EOF")
     return b"".join(pieces)
 
 
-def _broken(reason: str) -> HttpFailed:
-    return HttpFailed(f"net/http: HTTP/1.x transport connection broken: {reason}")
+def _broken(reason: str) -> NoResponse:
+    return NoResponse(f"net/http: HTTP/1.x transport connection broken: {reason}")
 
 
-def _read_failure(connection: socket.socket, error: OSError) -> HttpFailed:
+def _read_failure(connection: socket.socket, error: OSError) -> NoResponse:
     if hasattr(error, "reason"):  # an ssl.SSLError: with TLS 1.3, a server refuses certificates after the handshake
         from etcdkit.client.rpc.errors import handshake_reason
 
-        return HttpFailed(handshake_reason(error.reason, ""))
+        return NoResponse(handshake_reason(error.reason, ""))
     reason = (error.strerror or str(error)).lower()
-    return HttpFailed(f"read {_ends(connection)}: read: {reason}", is_connection=True)
+    return NoResponse(f"read {_ends(connection)}: read: {reason}", is_connection=True)
 
 
 def _ends(connection: socket.socket) -> str:

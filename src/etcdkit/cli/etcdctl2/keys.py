@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import urlencode
 
 from etcdkit.cli.etcdctl2.answers import read_record
-from etcdkit.cli.etcdctl2.client import FORM, ClientError, ClientV2, Request
-from etcdkit.cli.etcdctl2.http import HttpAnswer
+from etcdkit.cli.etcdctl2.client import FORM, ClientError, ClientV2, V2ClientRequest
+from etcdkit.cli.etcdctl2.http import V2Response
 
 KEYS_PATH: Final = "/v2/keys"
 INVALID_JSON: Final = "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint"
@@ -56,7 +56,7 @@ class Keys:
     def get(self, key: str, until: float, *, recursive: bool = False, is_sorted: bool, quorum: bool) -> KeyEvent:
         """Return a key, or a directory with its children."""
         query = {"recursive": _flag(recursive), "sorted": _flag(is_sorted), "quorum": _flag(quorum)}
-        return _read_event(self._client.ask(Request("GET", _path(key), query), until))
+        return _read_event(self._client.ask(V2ClientRequest("GET", _path(key), query), until))
 
     def put(
         self,
@@ -97,20 +97,20 @@ class Keys:
             "prevValue": prev_value,
             "prevIndex": str(prev_index) if prev_index else "",
         }
-        request = Request("DELETE", _path(key), _without_empty(query), content_type=FORM)
+        request = V2ClientRequest("DELETE", _path(key), _without_empty(query), content_type=FORM)
         return _read_event(self._client.ask(request, until, is_sent_once=True))
 
     def wait(self, key: str, index: int, *, recursive: bool) -> KeyEvent:
         """Return the first event at or after `index`; 0 means the next one."""
         query = {"wait": "true", "waitIndex": str(index), "recursive": _flag(recursive)}
         while True:
-            answer = self._client.ask(Request("GET", _path(key), query, waits=True), inf)
+            answer = self._client.ask(V2ClientRequest("GET", _path(key), query, waits=True), inf)
             # A server ends a wait after its time limit with an empty body.
             if answer.body or answer.status != 200:
                 return _read_event(answer)
 
 
-class Watcher:
+class EventPoller:
     """Returns the events of a key, one after the other."""
 
     def __init__(self, keys: Keys, key: str, *, after_index: int, recursive: bool) -> None:
@@ -139,14 +139,14 @@ def _without_empty(query: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in query.items() if value}
 
 
-def _with_form(method: str, key: str, form: dict[str, str], ttl: int) -> Request:
+def _with_form(method: str, key: str, form: dict[str, str], ttl: int) -> V2ClientRequest:
     if ttl > 0:
         form = {"ttl": str(ttl), **form}
     body = urlencode({name: value.encode("utf-8", "surrogateescape") for name, value in form.items()}).encode()
-    return Request(method, _path(key), body=body, content_type=FORM)
+    return V2ClientRequest(method, _path(key), body=body, content_type=FORM)
 
 
-def _read_event(answer: HttpAnswer) -> KeyEvent:
+def _read_event(answer: V2Response) -> KeyEvent:
     if answer.status in (200, 201) and not answer.body:
         raise ClientError(EMPTY_BODY)
     try:

@@ -20,7 +20,7 @@ from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NO_HELP_TOPIC, OK, Failure, plain_line, server_error_line
 from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags
 from etcdkit.cli.etcdctl2.output import print_line, write, write_error
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.cli.etcdctl2.table import COMMANDS, GLOBAL_FLAGS, HELP, HELP_FLAG
 from etcdkit.embed.settings.urls import UrlError
 
@@ -29,7 +29,7 @@ SUMMARY: Final = "a command line client for the keys of API 2"
 
 
 class _Runner(Protocol):
-    def __call__(self, session: Session) -> None: ...
+    def __call__(self, session: V2Session) -> None: ...
 
 
 def run(words: Sequence[str], environment: Mapping[str, str]) -> int:
@@ -62,7 +62,7 @@ def _run_program(words: Sequence[str], environment: Mapping[str, str]) -> None:
     else:
         flags = _parse_or_explain(f"{PROGRAM} {name}", command, rest)
         if flags is not None:
-            _run_command(command, Session(options, flags, environment), server_error_line)
+            _run_command(command, V2Session(options, flags, environment), server_error_line)
 
 
 def _run_group(group: Command, words: Sequence[str], options: ParsedFlags, environment: Mapping[str, str]) -> None:
@@ -84,10 +84,10 @@ def _run_group(group: Command, words: Sequence[str], options: ParsedFlags, envir
         return _run_help(group.children, name, rest, app_text(name, group.summary, group.children, [HELP_FLAG]))
     flags = _parse_or_explain(f"{name} {child}", command, rest)
     if flags is not None:
-        _run_command(command, Session(options, flags, environment), plain_line)
+        _run_command(command, V2Session(options, flags, environment), plain_line)
 
 
-def _run_command(command: Command, session: Session, as_failure: Callable[[Exception], Failure]) -> None:
+def _run_command(command: Command, session: V2Session, as_failure: Callable[[Exception], Failure]) -> None:
     module = import_module(f"etcdkit.cli.etcdctl2.command.{command.module}")
     runner = cast(_Runner, getattr(module, command.function))
     try:

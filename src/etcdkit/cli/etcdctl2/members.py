@@ -9,7 +9,7 @@ import json
 from typing import Any, Final, NamedTuple
 
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
-from etcdkit.cli.etcdctl2.client import JSON, ClientError, ClientV2, Request
+from etcdkit.cli.etcdctl2.client import JSON, ClientError, ClientV2, V2ClientRequest
 from etcdkit.cli.etcdctl2.keys import clean_path
 from etcdkit.embed.settings.urls import read_urls
 
@@ -24,7 +24,7 @@ class ListedMember(NamedTuple):
     client_urls: list[str]
 
 
-class Members:
+class V2MembersClient:
     """The member list of the cluster. Every method raises ClientError; `until` is a time of time.monotonic."""
 
     def __init__(self, client: ClientV2) -> None:
@@ -38,18 +38,18 @@ class Members:
         self._client.set_endpoints(urls)
 
     def list_all(self, until: float) -> list[ListedMember]:
-        answer = self._client.ask(Request("GET", MEMBERS_PATH), until)
+        answer = self._client.ask(V2ClientRequest("GET", MEMBERS_PATH), until)
         check_status(answer, 200)
         return [_read_member(record) for record in read_record(answer).get("members") or []]
 
     def leader(self, until: float) -> ListedMember:
-        answer = self._client.ask(Request("GET", f"{MEMBERS_PATH}/leader"), until)
+        answer = self._client.ask(V2ClientRequest("GET", f"{MEMBERS_PATH}/leader"), until)
         check_status(answer, 200)
         return _read_member(read_record(answer))
 
     def add(self, peer_url: str, until: float) -> ListedMember:
         """Add a member and return it. Also raises UrlError."""
-        request = Request("POST", MEMBERS_PATH, body=_peer_urls_json([peer_url]), content_type=JSON)
+        request = V2ClientRequest("POST", MEMBERS_PATH, body=_peer_urls_json([peer_url]), content_type=JSON)
         answer = self._client.ask(request, until)
         check_status(answer, 201, 409)
         check_message(answer, 201)
@@ -57,13 +57,13 @@ class Members:
 
     def update(self, member_id: str, peer_urls: list[str], until: float) -> None:
         """Change a member's peer URLs. Also raises UrlError."""
-        request = Request("PUT", _path(member_id), body=_peer_urls_json(peer_urls), content_type=JSON)
+        request = V2ClientRequest("PUT", _path(member_id), body=_peer_urls_json(peer_urls), content_type=JSON)
         answer = self._client.ask(request, until)
         check_status(answer, 204, 404, 409)
         check_message(answer, 204)
 
     def remove(self, member_id: str, until: float) -> None:
-        check_status(self._client.ask(Request("DELETE", _path(member_id)), until), 204, 410)
+        check_status(self._client.ask(V2ClientRequest("DELETE", _path(member_id)), until), 204, 410)
 
 
 def _path(member_id: str) -> str:

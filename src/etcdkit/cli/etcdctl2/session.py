@@ -20,7 +20,7 @@ from etcdkit.cli.etcdctl.flags import ParsedFlags
 from etcdkit.cli.etcdctl.go_text import UINT64_MAX
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2
 from etcdkit.cli.etcdctl2.exits import BAD_CONNECTION, SERVER_ERROR, error_line, plain_line
-from etcdkit.cli.etcdctl2.members import NO_ENDPOINTS, Members
+from etcdkit.cli.etcdctl2.members import NO_ENDPOINTS, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.embed.settings.urls import UrlError, parse_url
 
@@ -33,7 +33,7 @@ DEFAULT_ENDPOINTS: Final = "http://127.0.0.1:2379,http://127.0.0.1:4001"
 DIAL_SECONDS_MAX: Final = 30.0
 
 
-class Session:
+class V2Session:
     """The session of one command."""
 
     def __init__(self, options: ParsedFlags, flags: ParsedFlags, environment: Mapping[str, str]) -> None:
@@ -138,7 +138,7 @@ class Session:
     def _sync(self, client: ClientV2) -> None:
         """Make the client use all members. Raise Failure if other commands could not succeed, either."""
         try:
-            Members(client).sync(self.until())
+            V2MembersClient(client).sync(self.until())
         except ClientError as error:
             if str(error) == NO_ENDPOINTS:
                 given = ",".join(client.endpoints)

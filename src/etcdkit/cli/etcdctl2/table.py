@@ -8,40 +8,40 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdctl2.flags import RepeatedFlag
 
-HELP_FLAG: Final = Flag("help", BOOL, "false", "show this help", "h")
+HELP_FLAG: Final = CommandFlag("help", BOOL, "false", "show this help", "h")
 
 GLOBAL_FLAGS: Final = (
-    Flag("debug", BOOL, "false", "print each request as a command line of curl"),
-    Flag("no-sync", BOOL, "false", "use the given endpoints only, without asking the cluster for its members"),
-    Flag("output", STRING, "simple", "how answers are printed: `simple`, extended or json", "o"),
-    Flag("discovery-srv", STRING, "", "domain whose SRV records name the endpoints", "D"),
-    Flag("insecure-discovery", BOOL, "false", "also use endpoints of SRV records that are without TLS"),
-    Flag("peers", STRING, "", "deprecated: use --endpoints", "C"),
-    Flag("endpoint", STRING, "", "deprecated: use --endpoints"),
-    Flag(
+    CommandFlag("debug", BOOL, "false", "print each request as a command line of curl"),
+    CommandFlag("no-sync", BOOL, "false", "use the given endpoints only, without asking the cluster for its members"),
+    CommandFlag("output", STRING, "simple", "how answers are printed: `simple`, extended or json", "o"),
+    CommandFlag("discovery-srv", STRING, "", "domain whose SRV records name the endpoints", "D"),
+    CommandFlag("insecure-discovery", BOOL, "false", "also use endpoints of SRV records that are without TLS"),
+    CommandFlag("peers", STRING, "", "deprecated: use --endpoints", "C"),
+    CommandFlag("endpoint", STRING, "", "deprecated: use --endpoints"),
+    CommandFlag(
         "endpoints",
         STRING,
         "",
         'URLs of members, separated by commas (default: "http://127.0.0.1:2379,http://127.0.0.1:4001")',
     ),
-    Flag("cert-file", STRING, "", "client certificate"),
-    Flag("key-file", STRING, "", "key of the client certificate"),
-    Flag("ca-file", STRING, "", "CA bundle that the servers' certificates are verified with"),
-    Flag("username", STRING, "", "user[:password]; asks for the password when it is missing", "u"),
-    Flag("timeout", DURATION, "2s", "how long a member may take to begin its answer"),
-    Flag("total-timeout", DURATION, "5s", "how long a command may take, unless it watches"),
+    CommandFlag("cert-file", STRING, "", "client certificate"),
+    CommandFlag("key-file", STRING, "", "key of the client certificate"),
+    CommandFlag("ca-file", STRING, "", "CA bundle that the servers' certificates are verified with"),
+    CommandFlag("username", STRING, "", "user[:password]; asks for the password when it is missing", "u"),
+    CommandFlag("timeout", DURATION, "2s", "how long a member may take to begin its answer"),
+    CommandFlag("total-timeout", DURATION, "5s", "how long a command may take, unless it watches"),
     HELP_FLAG,
-    Flag("version", BOOL, "false", "print the version", "v"),
+    CommandFlag("version", BOOL, "false", "print the version", "v"),
 )
 
-TTL: Final = Flag("ttl", INT, "0", "seconds after which it expires; 0: never")
-SORT: Final = Flag("sort", BOOL, "false", "sort the answer by key")
-QUORUM: Final = Flag("quorum", BOOL, "false", "read what a majority agrees on", "q")
-AFTER_INDEX: Final = Flag("after-index", INT, "0", "begin after this index; 0: now")
+TTL: Final = CommandFlag("ttl", INT, "0", "seconds after which it expires; 0: never")
+SORT: Final = CommandFlag("sort", BOOL, "false", "sort the answer by key")
+QUORUM: Final = CommandFlag("quorum", BOOL, "false", "read what a majority agrees on", "q")
+AFTER_INDEX: Final = CommandFlag("after-index", INT, "0", "begin after this index; 0: now")
 
 SET_DETAILS: Final = """A <value> that begins with '-' may look like a flag. Put '--' before the arguments then:
 
@@ -55,7 +55,10 @@ KEY_COMMANDS: Final = (
         "mk",
         "<key> <value>",
         "create a key that does not exist yet",
-        flags=(Flag("in-order", BOOL, "false", "create a key below the directory <key>, behind all others there"), TTL),
+        flags=(
+            CommandFlag("in-order", BOOL, "false", "create a key below the directory <key>, behind all others there"),
+            TTL,
+        ),
         module="keys",
         function="run_mk",
     ),
@@ -65,10 +68,10 @@ KEY_COMMANDS: Final = (
         "<key>",
         "remove a key or a directory",
         flags=(
-            Flag("dir", BOOL, "false", "also if it is an empty directory"),
-            Flag("recursive", BOOL, "false", "also if it is a directory, with all that is in it", "r"),
-            Flag("with-value", STRING, "", "only if it has this value"),
-            Flag("with-index", INT, "0", "only if it was last modified at this index"),
+            CommandFlag("dir", BOOL, "false", "also if it is an empty directory"),
+            CommandFlag("recursive", BOOL, "false", "also if it is a directory, with all that is in it", "r"),
+            CommandFlag("with-value", STRING, "", "only if it has this value"),
+            CommandFlag("with-index", INT, "0", "only if it was last modified at this index"),
         ),
         module="keys",
         function="run_rm",
@@ -81,8 +84,8 @@ KEY_COMMANDS: Final = (
         "list a directory",
         flags=(
             SORT,
-            Flag("recursive", BOOL, "false", "also what is in its directories", "r"),
-            Flag("p", BOOL, "false", "put a slash (/) behind directories"),
+            CommandFlag("recursive", BOOL, "false", "also what is in its directories", "r"),
+            CommandFlag("p", BOOL, "false", "put a slash (/) behind directories"),
             QUORUM,
         ),
         module="keys",
@@ -95,8 +98,8 @@ KEY_COMMANDS: Final = (
         details=SET_DETAILS,
         flags=(
             TTL,
-            Flag("swap-with-value", STRING, "", "only if it has this value"),
-            Flag("swap-with-index", INT, "0", "only if it was last modified at this index"),
+            CommandFlag("swap-with-value", STRING, "", "only if it has this value"),
+            CommandFlag("swap-with-index", INT, "0", "only if it was last modified at this index"),
         ),
         module="keys",
         function="run_set",
@@ -132,9 +135,9 @@ WATCH: Final = Command(
     "<key>",
     "wait for a change of a key and print it",
     flags=(
-        Flag("forever", BOOL, "false", "go on until interrupted", "f"),
+        CommandFlag("forever", BOOL, "false", "go on until interrupted", "f"),
         AFTER_INDEX,
-        Flag("recursive", BOOL, "false", "also what is below the key", "r"),
+        CommandFlag("recursive", BOOL, "false", "also what is below the key", "r"),
     ),
     module="watch",
 )
@@ -143,7 +146,7 @@ EXEC_WATCH: Final = Command(
     "exec-watch",
     "<key> <command> [args...]",
     "run a program for each change of a key",
-    flags=(AFTER_INDEX, Flag("recursive", BOOL, "false", "also what is below the key", "r")),
+    flags=(AFTER_INDEX, CommandFlag("recursive", BOOL, "false", "also what is below the key", "r")),
     module="exec_watch",
 )
 
@@ -152,11 +155,11 @@ BACKUP: Final = Command(
     NO_ARGUMENTS,
     "copy a data directory, without the members of its cluster",
     flags=(
-        Flag("data-dir", STRING, "", "data directory to copy"),
-        Flag("wal-dir", STRING, "", "its log, where that is elsewhere"),
-        Flag("backup-dir", STRING, "", "data directory to make"),
-        Flag("backup-wal-dir", STRING, "", "where its log shall be, if elsewhere"),
-        Flag("with-v3", BOOL, "false", "also the data of API 3"),
+        CommandFlag("data-dir", STRING, "", "data directory to copy"),
+        CommandFlag("wal-dir", STRING, "", "its log, where that is elsewhere"),
+        CommandFlag("backup-dir", STRING, "", "data directory to make"),
+        CommandFlag("backup-wal-dir", STRING, "", "where its log shall be, if elsewhere"),
+        CommandFlag("with-v3", BOOL, "false", "also the data of API 3"),
     ),
     module="backup",
 )
@@ -165,7 +168,7 @@ CLUSTER_HEALTH: Final = Command(
     "cluster-health",
     NO_ARGUMENTS,
     "ask every member whether it is healthy",
-    flags=(Flag("forever", BOOL, "false", "again every 10 seconds, until interrupted", "f"),),
+    flags=(CommandFlag("forever", BOOL, "false", "again every 10 seconds, until interrupted", "f"),),
     module="cluster_health",
 )
 
@@ -190,12 +193,12 @@ MEMBER: Final = Command(
 ROLES: Final = RepeatedFlag("roles", "a role; may be given several times")
 
 
-def _permission_flags(verb: str) -> tuple[Flag, ...]:
+def _permission_flags(verb: str) -> tuple[CommandFlag, ...]:
     return (
-        Flag("path", STRING, "", f"path of the keys; /dir/* stands for all below /dir/ ({verb})"),
-        Flag("read", BOOL, "false", f"{verb} reading"),
-        Flag("write", BOOL, "false", f"{verb} writing"),
-        Flag("readwrite", BOOL, "false", f"{verb} both", "rw"),
+        CommandFlag("path", STRING, "", f"path of the keys; /dir/* stands for all below /dir/ ({verb})"),
+        CommandFlag("read", BOOL, "false", f"{verb} reading"),
+        CommandFlag("write", BOOL, "false", f"{verb} writing"),
+        CommandFlag("readwrite", BOOL, "false", f"{verb} both", "rw"),
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, UINT, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, UINT, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdutl.table import WRITE_OUT, own_flags
 
@@ -37,18 +37,18 @@ def _command_lines(command: Command) -> Iterable[str]:
     return (f"  {child.name:<{columns}} {child.summary}" for child in shown)
 
 
-def _flag_lines(flags: list[Flag]) -> Iterable[str]:
+def _flag_lines(flags: list[CommandFlag]) -> Iterable[str]:
     by_name = sorted(flags, key=lambda flag: flag.name)
     columns = max(len(_head(flag)) for flag in by_name)
     return (f"{_head(flag):<{columns}}   {flag.usage}{_default(flag)}" for flag in by_name)
 
 
-def _head(flag: Flag) -> str:
+def _head(flag: CommandFlag) -> str:
     short = f"-{flag.shorthand}, " if flag.shorthand else "    "
     return f"  {short}--{flag.name}" + TYPE_NAMES.get(flag.kind, "")
 
 
-def _default(flag: Flag) -> str:
+def _default(flag: CommandFlag) -> str:
     if flag.kind == BOOL:
         return " (default true)" if flag.default == "true" else ""
     if flag.kind in (INT, UINT):

@@ -15,12 +15,12 @@ from etcdkit.cli.etcdctl.exits import ERROR, OK, Exit
 from etcdkit.cli.etcdctl.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.etcdctl.output import die_of_closed_output
 from etcdkit.cli.etcdctl.tree import Command, UnknownCommand, find
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, ROOT_FLAGS, WRITE_OUT, flags_of
 
 
 class _Runner(Protocol):
-    def __call__(self, session: Session) -> None: ...
+    def __call__(self, session: OfflineSession) -> None: ...
 
 
 def main() -> int:
@@ -63,7 +63,7 @@ def run(words: list[str]) -> int:
         raise Exit(ERROR, str(error)) from None
     module = import_module(f"etcdkit.cli.etcdutl.command.{command.module}")
     runner = cast(_Runner, getattr(module, command.function))
-    runner(Session(flags))
+    runner(OfflineSession(flags))
     return OK
 
 

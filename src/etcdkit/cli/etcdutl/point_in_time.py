@@ -26,7 +26,7 @@ from etcdkit.cli.etcdutl.archive.history import (
     plan_restore,
     split_histories,
 )
-from etcdkit.cli.etcdutl.archive.replay import Replay
+from etcdkit.cli.etcdutl.archive.replay import ArchiveReplay
 from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, ArchiveDamaged, compact_revision_of, verify_archive
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
@@ -99,7 +99,7 @@ def build_snapshot(archives: list[Archive], revision: int, target: Path) -> Path
         except ArchiveDamaged as error:
             raise ArchiveDamaged(f"{archive.path} is damaged: {error}") from None
     with BoltReader(archives[0].path) as base:
-        rewrite_bolt(Replay(base, archives, revision), target, {})
+        rewrite_bolt(ArchiveReplay(base, archives, revision), target, {})
     append_digest(target)
     return target
 

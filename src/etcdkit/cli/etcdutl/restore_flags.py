@@ -4,30 +4,36 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, UINT, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, UINT, CommandFlag
 
 RESTORE_FLAGS: Final = (
-    Flag("bump-revision", UINT, "0", "raise the newest revision by this much, so that it never went down for clients"),
-    Flag("data-dir", STRING, "", "data directory to make; it must be empty or absent"),
-    Flag(
+    CommandFlag(
+        "bump-revision", UINT, "0", "raise the newest revision by this much, so that it never went down for clients"
+    ),
+    CommandFlag("data-dir", STRING, "", "data directory to make; it must be empty or absent"),
+    CommandFlag(
         "initial-advertise-peer-urls",
         STRING,
         "http://localhost:2380",
         "where the other members will reach this one (comma separated)",
     ),
-    Flag(
+    CommandFlag(
         "initial-cluster",
         STRING,
         "default=http://localhost:2380",
         "all members that will found the cluster: name=URL (comma separated)",
     ),
-    Flag("initial-cluster-token", STRING, "etcd-cluster", "the same text at all of them; another cluster has another"),
-    Flag("from-wal-dir", STRING, "", "folder of the old log, when a data directory is restored whose log is elsewhere"),
-    Flag("initial-memory-map-size", UINT, "10737418240", "of etcd; it changes nothing here"),
-    Flag(
+    CommandFlag(
+        "initial-cluster-token", STRING, "etcd-cluster", "the same text at all of them; another cluster has another"
+    ),
+    CommandFlag(
+        "from-wal-dir", STRING, "", "folder of the old log, when a data directory is restored whose log is elsewhere"
+    ),
+    CommandFlag("initial-memory-map-size", UINT, "10737418240", "of etcd; it changes nothing here"),
+    CommandFlag(
         "mark-compacted", BOOL, "false", "count everything up to the newest revision as compacted; with --bump-revision"
     ),
-    Flag("name", STRING, "default", "which of --initial-cluster this member is"),
-    Flag("skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"),
-    Flag("wal-dir", STRING, "", "folder of the log to make, when not in --data-dir"),
+    CommandFlag("name", STRING, "default", "which of --initial-cluster this member is"),
+    CommandFlag("skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"),
+    CommandFlag("wal-dir", STRING, "", "folder of the log to make, when not in --data-dir"),
 )

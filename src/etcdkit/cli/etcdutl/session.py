@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.printer.base import Printer
 
 
-class Session:
+class OfflineSession:
     """The session of one command."""
 
     def __init__(self, flags: ParsedFlags) -> None:

@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.cli.completion_command import completion_command
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, Flag, FlagSet
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag, FlagSet
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
 from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR
 
-WRITE_OUT: Final = Flag(
+WRITE_OUT: Final = CommandFlag(
     "write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", shorthand="w"
 )
 
@@ -60,7 +60,7 @@ ROOT: Final = Command(
             "defrag",
             "",
             "Gives unused space of a stopped member back",
-            flags=(Flag("data-dir", STRING, "", "Required. Data directory of the stopped member"),),
+            flags=(CommandFlag("data-dir", STRING, "", "Required. Data directory of the stopped member"),),
             module="defrag",
             required=("data-dir",),
         ),
@@ -73,14 +73,14 @@ ROOT: Final = Command(
 )
 
 
-def own_flags(path: list[Command]) -> list[Flag]:
+def own_flags(path: list[Command]) -> list[CommandFlag]:
     """Return only the flags of the last command, including `--help`; for the root these are all."""
     command = path[-1]
-    flags = [*command.flags, Flag("help", BOOL, "false", f"help for {command.name}", shorthand="h")]
+    flags = [*command.flags, CommandFlag("help", BOOL, "false", f"help for {command.name}", shorthand="h")]
     return [*flags, WRITE_OUT] if len(path) == 1 else flags
 
 
-def flags_of(path: list[Command]) -> list[Flag]:
+def flags_of(path: list[Command]) -> list[CommandFlag]:
     """Return all flags of a command."""
     return own_flags(path) if len(path) == 1 else [*own_flags(path), WRITE_OUT]
 

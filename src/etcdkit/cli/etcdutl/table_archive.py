@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 
-REVISION_FLAG: Final = Flag("revision", INT, "0", "as of this revision (0: the last one)")
+REVISION_FLAG: Final = CommandFlag("revision", INT, "0", "as of this revision (0: the last one)")
 
 # Flags of `restore` whose argument is a folder of archives.
 POINT_FLAGS: Final = (
-    Flag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
-    Flag("revision", INT, "0", "from a folder of archives: the state at this revision"),
+    CommandFlag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
+    CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision"),
 )
 
 ARCHIVE_COMMANDS: Final = (
@@ -20,7 +20,11 @@ ARCHIVE_COMMANDS: Final = (
         "verify",
         "<filename>...",
         "Reads all of a snapshot: hash, pages, revisions, leases, users, roles",
-        flags=(Flag("skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"),),
+        flags=(
+            CommandFlag(
+                "skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"
+            ),
+        ),
         module="archive",
         function="run_verify",
     ),
@@ -30,7 +34,7 @@ ARCHIVE_COMMANDS: Final = (
         "Lists the keys in a snapshot",
         flags=(
             REVISION_FLAG,
-            Flag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
+            CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
         ),
         module="archive",
         function="run_list",
@@ -39,7 +43,7 @@ ARCHIVE_COMMANDS: Final = (
         "get",
         "<filename> <key>",
         "Prints a value in a snapshot, those of Kubernetes as text",
-        flags=(REVISION_FLAG, Flag("raw", BOOL, "false", "print the value as it is stored")),
+        flags=(REVISION_FLAG, CommandFlag("raw", BOOL, "false", "print the value as it is stored")),
         module="archive",
         function="run_get",
     ),
@@ -47,7 +51,7 @@ ARCHIVE_COMMANDS: Final = (
         "diff",
         "<old filename> <new filename> [prefix]",
         "Lists the keys that differ between two snapshots: + new, - deleted, ~ other value",
-        flags=(Flag("values", BOOL, "false", "print the differences of the values, too"),),
+        flags=(CommandFlag("values", BOOL, "false", "print the differences of the values, too"),),
         module="archive",
         function="run_diff",
     ),

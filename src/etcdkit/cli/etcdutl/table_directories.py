@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 
-DATA_DIR: Final = Flag("data-dir", STRING, "", "data directory of the stopped member")
-WAL_DIR: Final = Flag("wal-dir", STRING, "", "folder of its log, when not in --data-dir")
+DATA_DIR: Final = CommandFlag("data-dir", STRING, "", "data directory of the stopped member")
+WAL_DIR: Final = CommandFlag("wal-dir", STRING, "", "folder of its log, when not in --data-dir")
 
 DIRECTORY_COMMANDS: Final = (
     Command(
@@ -18,9 +18,9 @@ DIRECTORY_COMMANDS: Final = (
         flags=(
             DATA_DIR,
             WAL_DIR,
-            Flag("backup-dir", STRING, "", "data directory to make"),
-            Flag("backup-wal-dir", STRING, "", "folder of the new log, when not in --backup-dir"),
-            Flag("with-v3", BOOL, "true", "copy the keys of the v3 API, too"),
+            CommandFlag("backup-dir", STRING, "", "data directory to make"),
+            CommandFlag("backup-wal-dir", STRING, "", "folder of the new log, when not in --backup-dir"),
+            CommandFlag("with-v3", BOOL, "true", "copy the keys of the v3 API, too"),
         ),
         module="backup",
         required=("data-dir", "backup-dir"),
@@ -53,7 +53,7 @@ DIRECTORY_COMMANDS: Final = (
         "hashkv",
         "<filename>",
         "Prints the hash of all keys in a snapshot file or a data directory",
-        flags=(Flag("rev", INT, "0", "newest revision to hash; 0: all"),),
+        flags=(CommandFlag("rev", INT, "0", "newest revision to hash; 0: all"),),
         module="hashkv",
         argument_count=1,
     ),
@@ -63,8 +63,8 @@ DIRECTORY_COMMANDS: Final = (
         "Makes the database of a stopped member fit for another version of etcd",
         flags=(
             DATA_DIR,
-            Flag("target-version", STRING, "", "that version, as X.Y; at least 3.5"),
-            Flag("force", BOOL, "false", "set the version even if the migration fails; not recommended"),
+            CommandFlag("target-version", STRING, "", "that version, as X.Y; at least 3.5"),
+            CommandFlag("force", BOOL, "false", "set the version even if the migration fails; not recommended"),
         ),
         module="migrate",
         required=("data-dir", "target-version"),

@@ -32,7 +32,7 @@ LOOKUP_SECONDS_MAX: Final = 30.0
 Address = tuple[str, int]
 
 
-class Target(NamedTuple):
+class SrvTarget(NamedTuple):
     """The target of an SRV record. The lowest priority number is preferred, then the weight decides."""
 
     host: str
@@ -116,7 +116,7 @@ async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> 
     return parts
 
 
-def _join(target: Target) -> str:
+def _join(target: SrvTarget) -> str:
     host = f"[{target.host}]" if ":" in target.host else target.host
     return f"{host}:{target.port}"
 
@@ -128,7 +128,7 @@ class Dns:
         self._resolver = resolver
         self._seconds_max = seconds_max
 
-    async def find_targets(self, name: str) -> list[Target]:
+    async def find_targets(self, name: str) -> list[SrvTarget]:
         """Return the targets of an SRV name, in the order of preference. Raise LookupFailed."""
         # Imported here because the library is large and most members do not use DNS discovery.
         import dns.asyncresolver
@@ -144,7 +144,7 @@ class Dns:
             raise LookupFailed(f"lookup {name}: {str(error) or type(error).__name__}") from None
         records = sorted(answer, key=lambda record: (record.priority, -record.weight, str(record.target), record.port))
         return [
-            Target(str(record.target).rstrip("."), record.port, record.priority, record.weight) for record in records
+            SrvTarget(str(record.target).rstrip("."), record.port, record.priority, record.weight) for record in records
         ]
 
     async def find_address(self, host: str, port: int) -> Address:

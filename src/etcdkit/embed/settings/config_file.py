@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from etcdkit.embed.settings.errors import ConfigError
-from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, Flag
-from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedFlags
+from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, ServerFlag
+from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags
 from etcdkit.embed.settings.go_yaml import load_document
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
@@ -63,14 +63,14 @@ class ConfigFileExit(Exception):
     """A URL in the file is invalid. etcd prints only `str()`, without a log line, and exits with 1."""
 
 
-def read_config_file(path: str) -> ParsedFlags:
+def read_config_file(path: str) -> ParsedServerFlags:
     """Return the settings of the file. Raise ConfigError or ConfigFileExit."""
     document = _load(_read(path))
     if document is None:
         document = {}
     if not isinstance(document, dict):
         raise ConfigError(f"{_DECODE} {_json_kind(document)} into Go value of type embed.configYAML")
-    parsed = ParsedFlags()
+    parsed = ParsedServerFlags()
     settings = {str(key).lower(): value for key, value in document.items()}
     for flag in FLAGS:
         key = flag.file_key
@@ -123,7 +123,7 @@ def _refuse(value: object, key: str, go_type: str) -> ConfigError:
     return ConfigError(f"{_DECODE} {shown} into Go struct field configYAML.{key} of type {go_type}")
 
 
-def _read_value(flag: Flag, key: str, value: object) -> object:
+def _read_value(flag: ServerFlag, key: str, value: object) -> object:
     """Return the value of a flag; for URL lists their text, which is split later."""
     kind = flag.kind
     if key in _LIST_KEYS:
@@ -145,7 +145,7 @@ def _read_value(flag: Flag, key: str, value: object) -> object:
     return value
 
 
-def _read_number(flag: Flag, key: str, value: object) -> object:
+def _read_number(flag: ServerFlag, key: str, value: object) -> object:
     go_type = _GO_TYPES.get(flag.kind, flag.kind)
     lowest, highest = NUMBER_RANGES.get(flag.kind, NUMBER_RANGES["int64"])
     if isinstance(value, bool) or not isinstance(value, int) or not lowest <= value <= highest:
@@ -153,7 +153,7 @@ def _read_number(flag: Flag, key: str, value: object) -> object:
     return value / 1e9 if flag.kind == "duration" else value
 
 
-def _read_map(parsed: ParsedFlags, name: str, flags: Mapping[str, str], value: object) -> None:
+def _read_map(parsed: ParsedServerFlags, name: str, flags: Mapping[str, str], value: object) -> None:
     if not isinstance(value, dict):
         if name == "socket-options":
             return  # etcd ignores it, too
@@ -174,7 +174,7 @@ def _names(value: object) -> str:
     return ",".join(map(str, value)) if isinstance(value, list) else str(value)
 
 
-def _split_urls(parsed: ParsedFlags) -> None:
+def _split_urls(parsed: ParsedServerFlags) -> None:
     """Replace the texts of URL settings by lists; an empty text counts as not set."""
     for name, shown in (
         ("listen-peer-urls", "listen-peer-urls"),
@@ -188,7 +188,7 @@ def _split_urls(parsed: ParsedFlags) -> None:
     _split(parsed, "cors", lambda text: ("*",) if text == "*" else parse_urls(text), "unexpected error setting up cors")
 
 
-def _split(parsed: ParsedFlags, name: str, parse: Callable[[str], tuple[str, ...]], complaint: str) -> None:
+def _split(parsed: ParsedServerFlags, name: str, parse: Callable[[str], tuple[str, ...]], complaint: str) -> None:
     text = parsed.values.pop(name, None)
     if not text:
         return

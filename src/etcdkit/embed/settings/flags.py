@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.base.duration import DurationError, parse_nanoseconds
-from etcdkit.embed.settings.flag_table import BY_NAME, Flag
+from etcdkit.embed.settings.flag_table import BY_NAME, ServerFlag
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
 PARSE_ERROR: Final = "parse error"
@@ -40,7 +40,7 @@ class HelpWanted(Exception):
     """-h, -help or --help was given."""
 
 
-class ParsedFlags:
+class ParsedServerFlags:
     """Parsed values by flag name, in the given order; the last one counts."""
 
     def __init__(self) -> None:
@@ -48,7 +48,7 @@ class ParsedFlags:
         self.ignored: list[str] = []  # flags of etcd 0.4 that were given
         self.positional: list[str] = []
 
-    def set(self, flag: Flag, text: str) -> None:
+    def set(self, flag: ServerFlag, text: str) -> None:
         """Store a value. Raise ValueError with Go's text if it is invalid."""
         if flag.kind == "ignored":
             self.ignored.append(flag.name)
@@ -56,9 +56,9 @@ class ParsedFlags:
         self.values[flag.name] = parse_value(flag, text)
 
 
-def parse_arguments(arguments: Sequence[str]) -> ParsedFlags:
+def parse_arguments(arguments: Sequence[str]) -> ParsedServerFlags:
     """Parse the arguments that follow the program's name."""
-    parsed = ParsedFlags()
+    parsed = ParsedServerFlags()
     rest = list(arguments)
     while rest:
         argument = rest[0]
@@ -72,7 +72,7 @@ def parse_arguments(arguments: Sequence[str]) -> ParsedFlags:
     return parsed
 
 
-def _parse_one(parsed: ParsedFlags, argument: str, rest: list[str]) -> None:
+def _parse_one(parsed: ParsedServerFlags, argument: str, rest: list[str]) -> None:
     name = argument[2:] if argument.startswith("--") else argument[1:]
     if not name or name[0] in "-=":
         raise UsageError(f"bad flag syntax: {argument}")
@@ -92,7 +92,7 @@ def _parse_one(parsed: ParsedFlags, argument: str, rest: list[str]) -> None:
     _set(parsed, flag, text, f"invalid value {quote(text)} for flag -{name}")
 
 
-def _set(parsed: ParsedFlags, flag: Flag, text: str, complaint: str) -> None:
+def _set(parsed: ParsedServerFlags, flag: ServerFlag, text: str, complaint: str) -> None:
     try:
         parsed.set(flag, text)
     except ValueError as error:
@@ -100,12 +100,12 @@ def _set(parsed: ParsedFlags, flag: Flag, text: str, complaint: str) -> None:
         raise UsageError(f"{complaint}: {error}" + (f"\n{advice}" if advice else "")) from None
 
 
-def choices_text(flag: Flag) -> str:
+def choices_text(flag: ServerFlag) -> str:
     """Return the text that lists the valid values of a flag; empty if any value is allowed."""
     return f"valid values: {', '.join(flag.choices)}" if flag.choices else ""
 
 
-def parse_value(flag: Flag, text: str) -> object:
+def parse_value(flag: ServerFlag, text: str) -> object:
     """Return the value for Config. Raise ValueError with Go's text."""
     kind = flag.kind
     if kind == "string":
@@ -174,7 +174,7 @@ def _parse_duration(text: str) -> float:
         raise ValueError(PARSE_ERROR) from None
 
 
-def _parse_url_list(flag: Flag, text: str) -> tuple[str, ...]:
+def _parse_url_list(flag: ServerFlag, text: str) -> tuple[str, ...]:
     """Return the URLs. An empty list means the default, as in etcd, except for --cors."""
     if flag.kind == "urls-or-star":
         if text == "*":

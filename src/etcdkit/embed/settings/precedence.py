@@ -23,12 +23,12 @@ from etcdkit.embed.settings.config import (
 )
 from etcdkit.embed.settings.default_host import find_default_host
 from etcdkit.embed.settings.flag_table import BY_NAME, COMMAND_FLAGS
-from etcdkit.embed.settings.flags import ParsedFlags
+from etcdkit.embed.settings.flags import ParsedServerFlags
 from etcdkit.embed.settings.urls import Url, parse_url
 from etcdkit.server.settings import NAME_DEFAULT
 
 
-def config_of_flags(parsed: ParsedFlags) -> Config:
+def config_of_flags(parsed: ParsedServerFlags) -> Config:
     """Return the settings of the command line and the ETCD_* variables."""
     config = _config_of(parsed)
     given = parsed.values
@@ -40,7 +40,7 @@ def config_of_flags(parsed: ParsedFlags) -> Config:
     return config
 
 
-def config_of_file(parsed: ParsedFlags) -> Config:
+def config_of_file(parsed: ParsedServerFlags) -> Config:
     """Return the settings of a configuration file."""
     config = _config_of(parsed)
     has_discovery = config.has_discovery_service or bool(config.discovery_srv)
@@ -53,7 +53,7 @@ def config_of_file(parsed: ParsedFlags) -> Config:
     )
 
 
-def _config_of(parsed: ParsedFlags) -> Config:
+def _config_of(parsed: ParsedServerFlags) -> Config:
     # Names of 3.5 first, so that those of 3.6, which lack the prefix, take precedence.
     names = sorted(parsed.values, key=lambda name: (not name.startswith("experimental-"), name))
     changes: dict[str, Any] = {

@@ -10,7 +10,7 @@ from typing import Final
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
-from etcdkit.embed.settings.flag_table import LATER, REFUSED, Flag, setting_flags
+from etcdkit.embed.settings.flag_table import LATER, REFUSED, ServerFlag, setting_flags
 from etcdkit.embed.settings.urls import parse_url
 
 DEFAULTS: Final = Config()
@@ -27,7 +27,7 @@ def refuse_unsupported(config: Config) -> None:
         _check_peer_socket(text)
 
 
-def _reason(flag: Flag) -> str:
+def _reason(flag: ServerFlag) -> str:
     """Return a flag's note in the form of the end of a sentence."""
     note = flag.note.removesuffix(".")
     return note if note.split(" ", 1)[0].isupper() else note[:1].lower() + note[1:]

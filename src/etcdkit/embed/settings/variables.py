@@ -15,7 +15,7 @@ from typing import Final
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import ConfigError, ShadowedVariable
 from etcdkit.embed.settings.flag_table import BY_NAME
-from etcdkit.embed.settings.flags import ParsedFlags, choices_text, quote
+from etcdkit.embed.settings.flags import ParsedServerFlags, choices_text, quote
 
 PREFIX: Final = "ETCD_"
 CONFIG_FILE_VARIABLE: Final = "ETCD_CONFIG_FILE"
@@ -23,7 +23,7 @@ CONFIG_FILE_VARIABLE: Final = "ETCD_CONFIG_FILE"
 VERSION_VARIABLE: Final = "ETCD_VERSION"
 
 
-def add_variables(parsed: ParsedFlags, environment: Mapping[str, str], log: logging.Logger) -> None:
+def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log: logging.Logger) -> None:
     """Add the variables' settings to `parsed`. Raise ShadowedVariable or ConfigError."""
     variables = dict(environment)
     if variables.get(VERSION_VARIABLE):

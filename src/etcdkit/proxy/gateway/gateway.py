@@ -13,14 +13,14 @@ from typing import Final
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, join_host_port, probe
-from etcdkit.proxy.gateway.remotes import Remote, Remotes
+from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.proxy.gateway.tunnel import TunnelEnd
 
 # etcd waits for the system's timeout, some two minutes: a member on a vanished machine would delay every client.
 DIAL_SECONDS_MAX: Final = 5.0
 
 
-class Gateway:
+class TcpGateway:
     """Forwards connections; `accept` is the listener's protocol factory. `check` is for remotes with a name."""
 
     def __init__(
@@ -66,12 +66,12 @@ class Gateway:
             return
         client.close()
 
-    async def _verify(self, remote: Remote) -> None:
+    async def _verify(self, remote: GatewayEndpoint) -> None:
         if self._check is not None and remote.server_name:
             target = remote.target
             await self._check.check(target.host, target.port, remote.server_name, seconds_max=DIAL_SECONDS_MAX)
 
-    async def _retry(self, remote: Remote) -> None:
+    async def _retry(self, remote: GatewayEndpoint) -> None:
         try:
             await self._verify(remote)
             await probe(remote.target.host, remote.target.port, seconds_max=DIAL_SECONDS_MAX)
@@ -90,5 +90,5 @@ class Gateway:
         log_warn(self._log, "a connection could not be forwarded", error=repr(error))
 
 
-def _address(remote: Remote) -> str:
+def _address(remote: GatewayEndpoint) -> str:
     return join_host_port(remote.target.host, remote.target.port)

@@ -16,18 +16,18 @@ import random
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.embed.discovery.dns import Target
+from etcdkit.embed.discovery.dns import SrvTarget
 
 # Beside weighted endpoints, one connection in so many goes to an endpoint with weight 0, on average.
 UNWEIGHTED_SHARE: Final = 100
 
 
-class Remote:
+class GatewayEndpoint:
     """One endpoint. `server_name` is the name that its certificate must have; empty if it is not verified."""
 
     __slots__ = ("target", "server_name", "is_active")
 
-    def __init__(self, target: Target, server_name: str = "") -> None:
+    def __init__(self, target: SrvTarget, server_name: str = "") -> None:
         self.target = target
         self.server_name = server_name
         self.is_active = True
@@ -36,16 +36,16 @@ class Remote:
 class Remotes:
     """All endpoints of one gateway."""
 
-    def __init__(self, remotes: Sequence[Remote], rng: random.Random) -> None:
+    def __init__(self, remotes: Sequence[GatewayEndpoint], rng: random.Random) -> None:
         self._remotes = remotes
         self._rng = rng
         self._next = 0  # The position after the endpoint that was used last.
 
     @property
-    def inactive(self) -> list[Remote]:
+    def inactive(self) -> list[GatewayEndpoint]:
         return [remote for remote in self._remotes if not remote.is_active]
 
-    def pick(self) -> Remote | None:
+    def pick(self) -> GatewayEndpoint | None:
         """Return the endpoint for the next connection; None if no endpoint is active."""
         active = [remote for remote in self._remotes if remote.is_active]
         if not active:
@@ -58,7 +58,7 @@ class Remotes:
             return self._take_turn(unweighted)
         return self._rng.choices(weighted, [remote.target.weight for remote in weighted])[0]
 
-    def _take_turn(self, candidates: list[Remote]) -> Remote:
+    def _take_turn(self, candidates: list[GatewayEndpoint]) -> GatewayEndpoint:
         positions = [position for position, remote in enumerate(self._remotes) if remote in candidates]
         position = next((each for each in positions if each >= self._next), positions[0])
         self._next = position + 1

@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info
-from etcdkit.embed.discovery.dns import Target
+from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import UrlError, parse_url, split_host_port
 from etcdkit.proxy.dialing import CertificateCheck, join_host_port
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
-from etcdkit.proxy.gateway.gateway import Gateway
-from etcdkit.proxy.gateway.remotes import Remote, Remotes
+from etcdkit.proxy.gateway.gateway import TcpGateway
+from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.transport.listener import PORT_MAX, Listener
 from etcdkit.transport.tls.credentials import TlsFilesError
 
@@ -50,7 +50,7 @@ async def run_gateway(settings: GatewaySettings, log: logging.Logger) -> None:
     host, port = await _check_addresses(settings.listen_address, [remote.target for remote in remotes])
     if not remotes:
         raise WrongAddress("no endpoints found\n")
-    gateway = Gateway(
+    gateway = TcpGateway(
         Remotes(remotes, random.Random()),
         retry_seconds=settings.retry_seconds if settings.retry_seconds > 0 else RETRY_SECONDS_DEFAULT,
         check=_certificate_check(settings, log),
@@ -76,15 +76,17 @@ def _certificate_check(settings: GatewaySettings, log: logging.Logger) -> Certif
         raise StartError(str(error)) from None
 
 
-async def _find_remotes(settings: GatewaySettings, log: logging.Logger) -> list[Remote]:
+async def _find_remotes(settings: GatewaySettings, log: logging.Logger) -> list[GatewayEndpoint]:
     """Return the endpoints from DNS, or else those of --endpoints."""
     discovered = await discover_endpoints(settings.srv, log)
     if discovered:
-        return [Remote(each.target, settings.srv.domain if each.scheme == "https" else "") for each in discovered]
+        return [
+            GatewayEndpoint(each.target, settings.srv.domain if each.scheme == "https" else "") for each in discovered
+        ]
     return [_parse_endpoint(text) for text in settings.endpoints]
 
 
-def _parse_endpoint(text: str) -> Remote:
+def _parse_endpoint(text: str) -> GatewayEndpoint:
     address, scheme = text, ""
     try:
         url = parse_url(text)
@@ -94,15 +96,15 @@ def _parse_endpoint(text: str) -> Remote:
         address, scheme = url.host or text, url.scheme
     try:
         host, port = split_host_port(address)
-        target = Target(host, int(port))
+        target = SrvTarget(host, int(port))
         if not port.isdigit() or target.port > PORT_MAX:
             raise ValueError
     except ValueError:
         raise WrongAddress(f'error parsing endpoint "{address}"') from None
-    return Remote(target, host if scheme == "https" else "")
+    return GatewayEndpoint(target, host if scheme == "https" else "")
 
 
-async def _check_addresses(listen_address: str, targets: Sequence[Target]) -> tuple[str, int]:
+async def _check_addresses(listen_address: str, targets: Sequence[SrvTarget]) -> tuple[str, int]:
     """Return host and port to listen on. Raise WrongAddress if an endpoint is the gateway itself (CVE-2020-15114)."""
     try:
         host, port_text = split_host_port(listen_address)

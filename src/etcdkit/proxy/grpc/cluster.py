@@ -20,7 +20,7 @@ from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.client.rpc.request import prefix_end, range_request
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.members import Members, metadata_of
+from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.transport.grpc.call import Call
 
@@ -31,7 +31,7 @@ REGISTER_SECONDS: Final = 1.0
 class Registry:
     """The registered proxies. Without a prefix it contains only this one."""
 
-    def __init__(self, prefix: str, address: str, members: Members, namespace: Namespace) -> None:
+    def __init__(self, prefix: str, address: str, members: MemberChannels, namespace: Namespace) -> None:
         self._folder = f"{prefix}/".encode() if prefix else b""
         self._address = address
         self._members = members

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.proxy.grpc.members import Members, metadata_of
+from etcdkit.proxy.grpc.members import MemberChannels, metadata_of
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
@@ -15,7 +15,7 @@ from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 class Forwarding:
     """Creates methods that forward their calls."""
 
-    def __init__(self, members: Members, tasks: TaskOwner) -> None:
+    def __init__(self, members: MemberChannels, tasks: TaskOwner) -> None:
         self._members = members
         self._tasks = tasks
 
@@ -49,7 +49,7 @@ class Forwarding:
 class StreamedCall:
     """A call with one request. If one side ends it, it ends on the other side, too."""
 
-    def __init__(self, call: Call, members: Members, tasks: TaskOwner) -> None:
+    def __init__(self, call: Call, members: MemberChannels, tasks: TaskOwner) -> None:
         self._call = call
         self._members = members
         self._tasks = tasks

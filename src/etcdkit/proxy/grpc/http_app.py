@@ -29,7 +29,7 @@ from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.method import WATCH_PATH
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.members import Members
+from etcdkit.proxy.grpc.members import MemberChannels
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
 from etcdkit.transport.peer_http import fetch
@@ -49,7 +49,7 @@ class ProxyHttp:
 
     def __init__(
         self,
-        members: Members,
+        members: MemberChannels,
         client: AsyncRpcClient,
         itself: AsyncRpcClient | None,
         metrics: ProxyMetrics,

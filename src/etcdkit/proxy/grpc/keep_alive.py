@@ -16,12 +16,12 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.method import LEASE_KEEP_ALIVE_PATH
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.kv import parse
-from etcdkit.proxy.grpc.members import TOKEN, Members, token_of
+from etcdkit.proxy.grpc.members import TOKEN, MemberChannels, token_of
 from etcdkit.proxy.grpc.shared_watch import LOST_CODES, NEEDS_LEADER
 from etcdkit.transport.grpc.call import Call
 
 
-class KeepAliveCall:
+class ProxiedKeepAlive:
     """One client's call."""
 
     def __init__(self, call: Call, renewals: Renewals) -> None:
@@ -64,23 +64,23 @@ class KeepAliveCall:
 class Renewals:
     """The renewals of all clients with one token. Invariant: while there are calls, a task sends and receives."""
 
-    def __init__(self, token: bytes, members: Members) -> None:
-        self.calls: dict[KeepAliveCall, None] = {}
+    def __init__(self, token: bytes, members: MemberChannels) -> None:
+        self.calls: dict[ProxiedKeepAlive, None] = {}
         self.task: asyncio.Task[None] | None = None
         self._token = token
         self._members = members
-        self._waiting: defaultdict[int, list[KeepAliveCall]] = defaultdict(list)  # By lease.
+        self._waiting: defaultdict[int, list[ProxiedKeepAlive]] = defaultdict(list)  # By lease.
         self._unsent: asyncio.Queue[int] = asyncio.Queue()
         self._was_answered = False  # On the current stream.
 
-    def renew(self, lease_id: int, call: KeepAliveCall) -> None:
+    def renew(self, lease_id: int, call: ProxiedKeepAlive) -> None:
         """Renew a lease for the call, which will be answered or fail."""
         waiting = self._waiting[lease_id]
         waiting.append(call)
         if len(waiting) == 1:
             self._unsent.put_nowait(lease_id)
 
-    def leave(self, call: KeepAliveCall) -> None:
+    def leave(self, call: ProxiedKeepAlive) -> None:
         self.calls.pop(call, None)
         for waiting in self._waiting.values():
             waiting[:] = [each for each in waiting if each is not call]
@@ -136,12 +136,12 @@ class Renewals:
 class KeepAliveProxy:
     """All LeaseKeepAlive calls."""
 
-    def __init__(self, members: Members, tasks: TaskOwner) -> None:
+    def __init__(self, members: MemberChannels, tasks: TaskOwner) -> None:
         self._members = members
         self._tasks = tasks
         self._renewals: dict[bytes, Renewals] = {}  # By token.
 
-    def open(self, call: Call) -> KeepAliveCall:
+    def open(self, call: Call) -> ProxiedKeepAlive:
         """Open a client's call; for a StreamMethod."""
         token = token_of(call)
         renewals = self._renewals.get(token)
@@ -149,7 +149,7 @@ class KeepAliveProxy:
             renewals = self._renewals[token] = Renewals(token, self._members)
             renewals.task = self._tasks.start(renewals.run())
             renewals.task.add_done_callback(lambda _: self._forget(token, renewals))
-        return KeepAliveCall(call, renewals)
+        return ProxiedKeepAlive(call, renewals)
 
     def _forget(self, token: bytes, renewals: Renewals) -> None:
         if self._renewals.get(token) is renewals:

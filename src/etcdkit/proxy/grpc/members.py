@@ -81,7 +81,7 @@ class _Member:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, self._timeout_ms)
 
 
-class Members:
+class MemberChannels:
     """Connections to all endpoints, which are used in turn."""
 
     def __init__(

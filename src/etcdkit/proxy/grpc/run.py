@@ -24,7 +24,7 @@ from etcdkit.proxy.grpc.http_app import ProxyHttp
 from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy
 from etcdkit.proxy.grpc.kv import KvProxy
 from etcdkit.proxy.grpc.lease import LeaseProxy
-from etcdkit.proxy.grpc.members import DIAL_SECONDS_MAX, MemberLimits, Members
+from etcdkit.proxy.grpc.members import DIAL_SECONDS_MAX, MemberChannels, MemberLimits
 from etcdkit.proxy.grpc.methods import build_methods
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
 from etcdkit.proxy.grpc.namespace import Namespace
@@ -88,7 +88,7 @@ class GrpcProxy:
         if not endpoints:
             raise StartError("etcdclient: no available endpoints")
         members_context = members_tls.client_context() if members_tls else None
-        members = Members(
+        members = MemberChannels(
             endpoints, ssl_context=members_context, limits=settings.member_limits, tasks=self._tasks, log=log
         )
         self._stack.callback(members.close)
@@ -107,7 +107,7 @@ class GrpcProxy:
         notify_ready(log)
         await asyncio.Event().wait()
 
-    def _build_grpc(self, members: Members, client: AsyncRpcClient) -> tuple[GrpcServer, ProxyMetrics]:
+    def _build_grpc(self, members: MemberChannels, client: AsyncRpcClient) -> tuple[GrpcServer, ProxyMetrics]:
         settings, tasks = self._settings, self._tasks
         namespace = Namespace(settings.namespace.encode())
         cache = RangeCache(self._loop.time)
@@ -170,7 +170,7 @@ class GrpcProxy:
         log_info(self._log, "gRPC proxy enabled pprof", path=PREFIX)
         return pprof_routes()
 
-    async def _keep_synced(self, members: Members, client: AsyncRpcClient) -> None:
+    async def _keep_synced(self, members: MemberChannels, client: AsyncRpcClient) -> None:
         """Update the endpoints regularly with the client URLs in the cluster's member list."""
         while True:
             await asyncio.sleep(self._settings.sync_seconds)

@@ -19,7 +19,7 @@ from etcdkit.base.varint import encode_varint
 from etcdkit.client.rpc import retry
 from etcdkit.client.rpc.method import WATCH_PATH
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.members import TOKEN, Members
+from etcdkit.proxy.grpc.members import TOKEN, MemberChannels
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.grpc.channel import ClientStream
@@ -98,7 +98,7 @@ class SharedWatch:
         self,
         terms: Terms,
         start_revision: int,
-        members: Members,
+        members: MemberChannels,
         namespace: Namespace,
         cache: RangeCache,
         owner: SharedWatches,

@@ -22,7 +22,7 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.kv import parse
-from etcdkit.proxy.grpc.members import TOKEN, Members, token_of
+from etcdkit.proxy.grpc.members import TOKEN, MemberChannels, token_of
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.shared_watch import SharedWatch, Terms, with_watch_id
@@ -37,7 +37,7 @@ NO_WATCH: Final = -1
 Name = tuple[bytes, bytes]
 
 
-class Watch:
+class ProxiedWatch:
     """One watch of a client. Implements `shared_watch.EventReceiver`."""
 
     __slots__ = (
@@ -99,10 +99,10 @@ class WatchStream:
     def __init__(self, proxy: WatchProxy, call: Call) -> None:
         self.call = call
         self._proxy = proxy
-        self._watches: dict[int, Watch] = {}
+        self._watches: dict[int, ProxiedWatch] = {}
         self._next_id = 0
         self._unread_bytes = 0  # Written since `write` reported a full queue.
-        self._waiting: list[Watch] = []  # Paused until the client has read.
+        self._waiting: list[ProxiedWatch] = []  # Paused until the client has read.
         self._is_progress_due = False  # Send progress once it has read.
 
     def on_message(self, message: bytes, /) -> None:
@@ -144,14 +144,14 @@ class WatchStream:
             for watch in self._watches.values():
                 self._let_wait(watch)
 
-    def _let_wait(self, watch: Watch) -> None:
+    def _let_wait(self, watch: ProxiedWatch) -> None:
         """Stop events for a watch until the client has read."""
         if watch.is_confirmed and watch.shared is not None and watch.shared.seen is not None:
             watch.start_revision = max(watch.shared.seen, watch.position) + 1
             self._proxy.leave(watch)
             self._waiting.append(watch)
 
-    def forget(self, watch: Watch) -> None:
+    def forget(self, watch: ProxiedWatch) -> None:
         """The member has ended the watch. As there, its id stays in use until the client cancels the watch, too."""
         watch.shared = None
         if watch.is_confirmed:
@@ -171,7 +171,7 @@ class WatchStream:
         found = [watch.shared for watch in self._watches.values() if watch.is_confirmed]
         return list(dict.fromkeys(shared for shared in found if shared is not None))
 
-    def has(self, watch: Watch) -> bool:
+    def has(self, watch: ProxiedWatch) -> bool:
         return self._watches.get(watch.id) is watch
 
     def _create(self, request: rpc.WatchCreateRequest) -> None:
@@ -180,7 +180,7 @@ class WatchStream:
             refusal.watch_id, refusal.cancel_reason = NO_WATCH, ID_IS_TAKEN
             self.send([refusal.SerializeToString()], 0)
             return
-        watch = Watch(self, request.watch_id or self._take_id(), request)
+        watch = ProxiedWatch(self, request.watch_id or self._take_id(), request)
         self._watches[watch.id] = watch
         self._proxy.join(watch)
 
@@ -204,7 +204,7 @@ class WatchStream:
 class WatchProxy:
     """All watches. Implements `shared_watch.SharedWatches`."""
 
-    def __init__(self, members: Members, namespace: Namespace, cache: RangeCache, tasks: TaskOwner) -> None:
+    def __init__(self, members: MemberChannels, namespace: Namespace, cache: RangeCache, tasks: TaskOwner) -> None:
         self._members = members
         self._namespace = namespace
         self._cache = cache
@@ -222,7 +222,7 @@ class WatchProxy:
         """The number of watches that members save because they are shared."""
         return sum(len(shared.receivers) - 1 for group in self._shared.values() for shared in group)
 
-    def join(self, watch: Watch) -> None:
+    def join(self, watch: ProxiedWatch) -> None:
         """Connect a client's watch with a shared one."""
         group = self._shared.get(watch.terms.name, {})
         start = watch.start_revision
@@ -241,7 +241,7 @@ class WatchProxy:
                 return
         self._start(watch)
 
-    def leave(self, watch: Watch) -> None:
+    def leave(self, watch: ProxiedWatch) -> None:
         shared, watch.shared = watch.shared, None
         if shared is not None:
             del shared.receivers[watch]
@@ -288,7 +288,7 @@ class WatchProxy:
             message = rpc.WatchResponse(header=header, watch_id=NO_WATCH).SerializeToString()
             stream.send([message], len(message))
 
-    async def _join_now(self, watch: Watch) -> None:
+    async def _join_now(self, watch: ProxiedWatch) -> None:
         header = await self._ask_header(watch.terms)
         revision = header.revision if header else 0
         if not watch.stream.has(watch):
@@ -314,13 +314,13 @@ class WatchProxy:
             return None
         return rpc.RangeResponse.FromString(answer).header
 
-    def _start(self, watch: Watch) -> None:
+    def _start(self, watch: ProxiedWatch) -> None:
         terms = watch.terms
         shared = SharedWatch(terms, watch.start_revision, self._members, self._namespace, self._cache, self)
         self._add(watch, shared, 0)
         self._shared.setdefault(terms.name, {})[shared] = self._tasks.start(shared.run())
 
-    def _add(self, watch: Watch, shared: SharedWatch, position: int) -> None:
+    def _add(self, watch: ProxiedWatch, shared: SharedWatch, position: int) -> None:
         watch.shared = shared
         watch.position = position
         shared.receivers[watch] = None
@@ -330,7 +330,7 @@ class WatchProxy:
     def _merge(self, watch: SharedWatch, other: SharedWatch) -> None:
         assert watch.seen is not None
         for receiver in watch.receivers:
-            assert isinstance(receiver, Watch)
+            assert isinstance(receiver, ProxiedWatch)
             receiver.shared = other
             receiver.position = max(receiver.position, watch.seen)
             other.receivers[receiver] = None
@@ -338,5 +338,5 @@ class WatchProxy:
         self.ended(watch)
 
 
-def _header_of(watch: Watch) -> rpc.ResponseHeader:
+def _header_of(watch: ProxiedWatch) -> rpc.ResponseHeader:
     return rpc.ResponseHeader() if watch.shared is None else watch.shared.header()

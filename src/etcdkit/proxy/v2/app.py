@@ -26,9 +26,9 @@ from starlette.types import Message, Receive, Scope, Send
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.ops.responses import json_response, only_get
 from etcdkit.base.log import log_info
-from etcdkit.proxy.v2.director import Director, Endpoint
+from etcdkit.proxy.v2.director import Director, UpstreamEndpoint
 from etcdkit.proxy.v2.metrics import FAILED_GETTING, FAILED_SENDING, ZERO_ENDPOINTS, RequestCounts
-from etcdkit.proxy.v2.upstream import NotSent, Request, Upstream, UpstreamAnswer
+from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream, UpstreamAnswer
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
 
 METRICS_PATH: Final = "/metrics"
@@ -117,7 +117,7 @@ class V2Proxy:
             leaving.cancel()
             await asyncio.wait((passing, leaving))
 
-    async def _pass_on(self, request: Request, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _pass_on(self, request: ProxiedRequest, scope: Scope, receive: Receive, send: Send) -> None:
         started = monotonic()
         endpoints = self._director.available
         if not endpoints:
@@ -139,7 +139,7 @@ class V2Proxy:
         finally:
             answer.close()
 
-    async def _find_answer(self, request: Request, endpoints: list[Endpoint]) -> UpstreamAnswer | None:
+    async def _find_answer(self, request: ProxiedRequest, endpoints: list[UpstreamEndpoint]) -> UpstreamAnswer | None:
         for endpoint in endpoints:
             try:
                 return await self._upstream.send(endpoint.url, request)
@@ -174,7 +174,7 @@ async def _wait_disconnect(receive: Receive) -> None:
         pass
 
 
-def _request_of(scope: Scope, body: bytes) -> Request:
+def _request_of(scope: Scope, body: bytes) -> ProxiedRequest:
     query = scope["query_string"]
     dropped = HOP_FIELDS | {FORWARDED_FOR, b"content-length"}
     headers = [(name, value) for name, value in scope["headers"] if name not in dropped]
@@ -182,7 +182,7 @@ def _request_of(scope: Scope, body: bytes) -> Request:
         path = [value for name, value in scope["headers"] if name == FORWARDED_FOR]
         headers.append((FORWARDED_FOR, b", ".join([*path, scope["client"][0].encode()])))
     target = scope["raw_path"] + (b"?" + query if query else b"")
-    return Request(method=scope["method"], target=target, headers=headers, body=body)
+    return ProxiedRequest(method=scope["method"], target=target, headers=headers, body=body)
 
 
 async def _pass_back(answer: UpstreamAnswer, send: Send) -> None:

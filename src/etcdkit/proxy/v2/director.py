@@ -21,7 +21,7 @@ REFRESH_SECONDS_EMPTY: Final = 1.0
 REFRESH_SECONDS_MIN: Final = 0.1
 
 
-class Endpoint:
+class UpstreamEndpoint:
     """One client URL of a member."""
 
     __slots__ = ("url", "is_available")
@@ -48,16 +48,16 @@ class Director:
         self._refresh_seconds = max(refresh_seconds, REFRESH_SECONDS_MIN)
         self._rng = rng
         self._log = log
-        self._endpoints: list[Endpoint] = []
+        self._endpoints: list[UpstreamEndpoint] = []
         self._has_found = False
 
     @property
-    def available(self) -> list[Endpoint]:
+    def available(self) -> list[UpstreamEndpoint]:
         return [endpoint for endpoint in self._endpoints if endpoint.is_available]
 
     async def refresh(self) -> None:
         """Get the list of members from the cluster."""
-        endpoints = [Endpoint(url) for url in await self._find_urls()]
+        endpoints = [UpstreamEndpoint(url) for url in await self._find_urls()]
         self._rng.shuffle(endpoints)
         self._endpoints = endpoints
         if endpoints and not self._has_found:
@@ -71,7 +71,7 @@ class Director:
             await asyncio.sleep(REFRESH_SECONDS_EMPTY if is_short else self._refresh_seconds)
             await self.refresh()
 
-    def fail(self, endpoint: Endpoint) -> None:
+    def fail(self, endpoint: UpstreamEndpoint) -> None:
         """Do not use the endpoint for a while."""
         if not endpoint.is_available:
             return
@@ -79,6 +79,6 @@ class Director:
         log_info(self._log, "marked endpoint unavailable", endpoint=endpoint.url)
         asyncio.get_running_loop().call_later(self._failure_wait_seconds, self._retest, endpoint)
 
-    def _retest(self, endpoint: Endpoint) -> None:
+    def _retest(self, endpoint: UpstreamEndpoint) -> None:
         endpoint.is_available = True
         log_info(self._log, "marked endpoint available, to retest connectivity", endpoint=endpoint.url)

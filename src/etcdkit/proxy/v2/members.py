@@ -36,7 +36,7 @@ def read_cluster_file(path: Path) -> list[str] | None:
         raise StartError(f"{path}: {error}") from None
 
 
-class Members:
+class KnownMembers:
     """The known members of the cluster. `ask` sends a request to a peer port."""
 
     def __init__(self, path: Path, peer_urls: Sequence[str], ask: Ask, log: logging.Logger) -> None:

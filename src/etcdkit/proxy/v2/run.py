@@ -18,8 +18,8 @@ from etcdkit.embed.settings.urls import parse_url
 from etcdkit.embed.tls import MemberTls
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
-from etcdkit.proxy.v2.members import FILE_NAME, Members, read_cluster_file
-from etcdkit.proxy.v2.upstream import Timeouts, Upstream
+from etcdkit.proxy.v2.members import FILE_NAME, KnownMembers, read_cluster_file
+from etcdkit.proxy.v2.upstream import Upstream, UpstreamTimeouts
 from etcdkit.transport.http1 import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
@@ -39,7 +39,7 @@ async def serve_v2_proxy(
     tls = MemberTls(config, log, loop)
     config.proxy_path.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = config.proxy_path / FILE_NAME
-    members = Members(path, await _find_peer_urls(config, log), tls.fetch, log)
+    members = KnownMembers(path, await _find_peer_urls(config, log), tls.fetch, log)
     director = Director(
         members.find_client_urls,
         failure_wait_seconds=_seconds(config.proxy_failure_wait_ms),
@@ -47,7 +47,7 @@ async def serve_v2_proxy(
         rng=random.Random(),
         log=log,
     )
-    timeouts = Timeouts(
+    timeouts = UpstreamTimeouts(
         dial=_seconds(config.proxy_dial_timeout_ms) or None,
         write=_seconds(config.proxy_write_timeout_ms) or None,
         read=_seconds(config.proxy_read_timeout_ms) or None,

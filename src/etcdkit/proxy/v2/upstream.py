@@ -31,7 +31,7 @@ class NotSent(OSError):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Timeouts:
+class UpstreamTimeouts:
     """Seconds; None is no limit. `write` and `read` apply to each piece."""
 
     dial: float | None
@@ -40,7 +40,7 @@ class Timeouts:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Request:
+class ProxiedRequest:
     """`target` is the path with its query, as the client sent it."""
 
     method: str
@@ -52,12 +52,12 @@ class Request:
 class Upstream:
     """Connection pools for all members."""
 
-    def __init__(self, tls: TlsClient, timeouts: Timeouts) -> None:
+    def __init__(self, tls: TlsClient, timeouts: UpstreamTimeouts) -> None:
         self._tls = tls
         self._timeouts = timeouts
-        self._idle: defaultdict[str, list[Connection]] = defaultdict(list)  # By URL; IDLE_CONNECTIONS_MAX each.
+        self._idle: defaultdict[str, list[UpstreamConnection]] = defaultdict(list)  # By URL; IDLE_CONNECTIONS_MAX each.
 
-    async def send(self, url: str, request: Request) -> UpstreamAnswer:
+    async def send(self, url: str, request: ProxiedRequest) -> UpstreamAnswer:
         """Return the response of the member at `url` when its head has arrived. Raise NotSent, OSError."""
         connection = self._take_idle(url) or await self._connect(url)
         answer = UpstreamAnswer(self, url, connection, has_body=request.method != "HEAD")
@@ -69,7 +69,7 @@ class Upstream:
             raise
         return answer
 
-    def keep(self, url: str, connection: Connection) -> None:
+    def keep(self, url: str, connection: UpstreamConnection) -> None:
         """Return a connection to the pool, after its response was read to the end."""
         idle = self._idle[url]
         if len(idle) < IDLE_CONNECTIONS_MAX:
@@ -87,7 +87,7 @@ class Upstream:
     def read_seconds(self) -> float | None:
         return self._timeouts.read
 
-    def _take_idle(self, url: str) -> Connection | None:
+    def _take_idle(self, url: str) -> UpstreamConnection | None:
         idle = self._idle[url]
         while idle:
             connection = idle.pop()
@@ -96,15 +96,15 @@ class Upstream:
             connection.abort()
         return None
 
-    async def _connect(self, url: str) -> Connection:
+    async def _connect(self, url: str) -> UpstreamConnection:
         try:
             async with asyncio.timeout(self._timeouts.dial):
-                return Connection(*await open_streams(split_url(url), tls=self._tls))
+                return UpstreamConnection(*await open_streams(split_url(url), tls=self._tls))
         except (OSError, ValueError) as error:
             raise NotSent(str(error) or "i/o timeout") from None
 
 
-class Connection:
+class UpstreamConnection:
     """One connection to a member; it carries one request at a time."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -115,7 +115,7 @@ class Connection:
     def is_open(self) -> bool:
         return not self.reader.at_eof() and not self._writer.is_closing()
 
-    async def write(self, request: Request, timeout_seconds: float | None) -> None:
+    async def write(self, request: ProxiedRequest, timeout_seconds: float | None) -> None:
         lines = [b"%s %s HTTP/1.1" % (request.method.encode(), request.target)]
         lines += [b"%s: %s" % header for header in request.headers]
         if request.body or request.method in ("POST", "PUT", "PATCH"):
@@ -131,7 +131,7 @@ class Connection:
 class UpstreamAnswer:
     """The response of a member."""
 
-    def __init__(self, upstream: Upstream, url: str, connection: Connection, *, has_body: bool) -> None:
+    def __init__(self, upstream: Upstream, url: str, connection: UpstreamConnection, *, has_body: bool) -> None:
         self._upstream = upstream
         self._url = url
         self._connection = connection

@@ -26,7 +26,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Message, Snapshot
 from etcdkit.raft.constants import LEADER, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MSG_STORAGE_APPEND_RESP
 from etcdkit.raft.rawnode import RawNode
-from etcdkit.raft.status import Status
+from etcdkit.raft.status import FullStatus
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.consensus.effects import Apply, Effects, Write
 
@@ -103,7 +103,7 @@ class RaftNode:
     def apply_conf_change(self, change: Any) -> ConfState:
         return self._node.apply_conf_change(change)
 
-    def status(self) -> Status:
+    def status(self) -> FullStatus:
         """Return raft's state; `progress` is empty on all but the leader."""
         return self._node.status()
 

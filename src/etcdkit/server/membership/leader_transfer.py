@@ -20,7 +20,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
-from etcdkit.server.membership.quorum_checks import Connections, voters_of
+from etcdkit.server.membership.quorum_checks import PeerConnections, voters_of
 from etcdkit.state.members import ClusterMembership, Member
 
 
@@ -38,7 +38,7 @@ class LeaderTransfer:
         raft: RaftNode,
         raft_loop: RaftLoop,
         membership: ClusterMembership,
-        connections: Connections,
+        connections: PeerConnections,
         member_id: int,
         tick_seconds: float,
         timeout_seconds: float,

@@ -40,7 +40,7 @@ ANSWER_BYTES_MAX: Final = 1024 * 1024
 RETRY_SECONDS: Final = 0.1
 
 
-class Members(Protocol):
+class MemberLookup(Protocol):
     """The cluster membership."""
 
     def get_members(self) -> list[Member]: ...
@@ -107,7 +107,7 @@ class PeerHashes:
 
     def __init__(
         self,
-        members: Members,
+        members: MemberLookup,
         fetch: PeerFetch,
         *,
         own_id: int,

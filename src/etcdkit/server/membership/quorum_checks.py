@@ -20,7 +20,7 @@ from etcdkit.state.members import Member
 HEALTHY_SECONDS: Final = 5.0
 
 
-class Connections(Protocol):
+class PeerConnections(Protocol):
     """The peer transport's connections."""
 
     def active_since(self, member_id: int) -> float | None:
@@ -70,7 +70,7 @@ def _started(members: Iterable[Member]) -> int:
     return sum(member.is_started for member in members)
 
 
-def count_connected(members: Iterable[Member], *, self_id: int, connections: Connections, now: float) -> int:
+def count_connected(members: Iterable[Member], *, self_id: int, connections: PeerConnections, now: float) -> int:
     """Return how many of `members` have been connected for HEALTHY_SECONDS. This member itself always counts."""
     return sum(member.id == self_id or _is_healthy(connections.active_since(member.id), now) for member in members)
 

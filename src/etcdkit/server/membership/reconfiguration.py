@@ -34,7 +34,7 @@ from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.quorum_checks import (
-    Connections,
+    PeerConnections,
     StartedCount,
     count_connected,
     count_if_added,
@@ -71,7 +71,7 @@ class Reconfiguration:
         raft_loop: RaftLoop,
         raft: RaftNode,
         membership: ClusterMembership,
-        connections: Connections,
+        connections: PeerConnections,
         request_ids: RequestIdGenerator,
         member_id: int,
         is_strict: bool,

@@ -23,7 +23,7 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.requests.service import Service, settle
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.v2store import Event, V2Store, Watcher
+from etcdkit.state.v2store import V2Event, V2Store, V2Watcher
 from etcdkit.state.v2store.requests import RequestV2
 
 # Upstream's SyncTicker.
@@ -65,18 +65,18 @@ class V2Keys:
     def raft_term(self) -> int:
         return self._raft.term
 
-    def get(self, path: str, *, recursive: bool) -> Event:
+    def get(self, path: str, *, recursive: bool) -> V2Event:
         """Return the node at `path` of the store. Raise V2Error, EtcdError."""
         self._check_serving()
         self._v2store.now_ns = self.wall_ns()
         return self._v2store.get(path, recursive=recursive)
 
-    def watch(self, path: str, *, is_recursive: bool, is_stream: bool, since_index: int) -> Watcher:
+    def watch(self, path: str, *, is_recursive: bool, is_stream: bool, since_index: int) -> V2Watcher:
         """Start a watcher; `forget` ends it. Raise V2Error, EtcdError."""
         self._check_serving()
         return self._v2store.watch(path, is_recursive=is_recursive, is_stream=is_stream, since_index=since_index)
 
-    def forget(self, watcher: Watcher) -> None:
+    def forget(self, watcher: V2Watcher) -> None:
         """End a watcher whose client has disconnected."""
         self._v2store.watchers.remove(watcher)
 

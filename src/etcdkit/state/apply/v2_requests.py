@@ -11,14 +11,14 @@ from typing import Final
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.v2store import Event, V2Error, V2Store
+from etcdkit.state.v2store import V2Error, V2Event, V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.requests import apply_request as apply_keys_request
 
 # The methods that members propose for v2 clients. 3.5 also proposes QGET for its own health check.
 METHODS: Final = ("QGET", "PUT", "POST", "DELETE", "SYNC")
 
-Outcome = Event | V2Error | None
+Outcome = V2Event | V2Error | None
 
 
 class V2Answer(Answer):

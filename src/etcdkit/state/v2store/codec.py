@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.large_stack import run_with_large_stack
-from etcdkit.state.v2store.event import Event, EventHistory, NodeView
+from etcdkit.state.v2store.event import EventHistory, NodeView, V2Event
 from etcdkit.state.v2store.node import Node
 from etcdkit.state.v2store.stats import STATS_JSON_NAMES, StoreStats
 
@@ -116,7 +116,7 @@ def decode_time(text: str) -> int:
     return seconds * _NS_PER_SECOND + int((match[2] or "").ljust(9, "0"))
 
 
-def encode_answer(event: Event, *, are_nodes_shown: bool = True) -> str:
+def encode_answer(event: V2Event, *, are_nodes_shown: bool = True) -> str:
     """Return an event as v2 clients get it: keys without their namespace, and no `refresh` field."""
     parts = [f'"action":"{event.action}"']
     if are_nodes_shown:
@@ -126,7 +126,7 @@ def encode_answer(event: Event, *, are_nodes_shown: bool = True) -> str:
     return "{" + ",".join(parts) + "}"
 
 
-def encode_event(event: Event) -> str:
+def encode_event(event: V2Event) -> str:
     """Return an event as a snapshot contains it."""
     parts = [f'"action":{encode_string(event.action)}', f'"node":{encode_view(event.node)}']
     if event.prev_node is not None:
@@ -191,9 +191,11 @@ def _decode_history(data: dict[str, Any]) -> EventHistory:
     return history
 
 
-def _decode_event(data: dict[str, Any]) -> Event:
+def _decode_event(data: dict[str, Any]) -> V2Event:
     previous = data.get("prevNode")
-    event = Event(str(data["action"]), _decode_view(data["node"]), None if previous is None else _decode_view(previous))
+    event = V2Event(
+        str(data["action"]), _decode_view(data["node"]), None if previous is None else _decode_view(previous)
+    )
     event.is_refresh = bool(data.get("refresh"))
     return event
 

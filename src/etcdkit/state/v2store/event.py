@@ -52,7 +52,7 @@ class NodeView:
         return f"NodeView({self.key}, {self.value!r}, modified={self.modified_index}, created={self.created_index})"
 
 
-class Event:
+class V2Event:
     """One change, or the answer to a get. `etcd_index` is the store's index at that time; snapshots do not have it."""
 
     __slots__ = ("action", "node", "prev_node", "etcd_index", "is_refresh")
@@ -74,14 +74,14 @@ class EventHistory:
     __slots__ = ("places", "size", "front", "back", "start_index", "last_index")
 
     def __init__(self, capacity: int = EVENT_HISTORY_MAX) -> None:
-        self.places: list[Event | None] = [None] * capacity
+        self.places: list[V2Event | None] = [None] * capacity
         self.size = 0
         self.front = 0
         self.back = 0  # the place of the next event
         self.start_index = 0  # index of the oldest event held
         self.last_index = 0
 
-    def add(self, event: Event) -> None:
+    def add(self, event: V2Event) -> None:
         capacity = len(self.places)
         self.places[self.back] = event
         self.back = (self.back + 1) % capacity
@@ -102,15 +102,15 @@ class EventHistory:
         copied.start_index, copied.last_index = self.start_index, self.last_index
         return copied
 
-    def events(self) -> list[Event]:
+    def events(self) -> list[V2Event]:
         """Return the events, oldest first."""
         return list(self._events_from(0))
 
-    def events_since(self, index: int) -> Iterator[Event]:
+    def events_since(self, index: int) -> Iterator[V2Event]:
         """Yield the events from `index` on, oldest first. Indexes have no gaps, so the first place can be computed."""
         return self._events_from(index - self.start_index)
 
-    def _events_from(self, offset: int) -> Iterator[Event]:
+    def _events_from(self, offset: int) -> Iterator[V2Event]:
         capacity = len(self.places)
         for place in range(offset, self.size):
             event = self.places[(self.front + place) % capacity]

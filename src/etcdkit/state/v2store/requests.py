@@ -20,7 +20,7 @@ from typing import Final
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.state.v2store.codec import decode_text, encode_text
-from etcdkit.state.v2store.event import Event
+from etcdkit.state.v2store.event import V2Event
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE, V2Store
 
 VERSION_PATH: Final = f"{CLUSTER_NAMESPACE}/version"
@@ -147,7 +147,7 @@ def read_request(message: etcdserver_pb2.Request) -> RequestV2:
     return request
 
 
-def apply_request(store: V2Store, request: RequestV2) -> Event | None:
+def apply_request(store: V2Store, request: RequestV2) -> V2Event | None:
     """Execute the request; return None for SYNC and for an unknown method. Raise V2Error."""
     method, path = request.method, request.path
     if method == "PUT":
@@ -165,7 +165,7 @@ def apply_request(store: V2Store, request: RequestV2) -> Event | None:
     return None
 
 
-def _apply_put(store: V2Store, request: RequestV2) -> Event:
+def _apply_put(store: V2Store, request: RequestV2) -> V2Event:
     path, value, expire_ns = request.path, request.value, request.expire_ns
     is_refresh = request.refresh is True
     if request.prev_exist is False:

@@ -48,14 +48,14 @@ from etcdkit.state.v2store.event import (
     GET,
     SET,
     UPDATE,
-    Event,
     EventHistory,
     NodeView,
+    V2Event,
 )
 from etcdkit.state.v2store.moment import Moment
 from etcdkit.state.v2store.node import Node
 from etcdkit.state.v2store.stats import StoreStats
-from etcdkit.state.v2store.watchers import Watcher, WatcherHub, find_event
+from etcdkit.state.v2store.watchers import V2Watcher, WatcherHub, find_event
 
 CLUSTER_NAMESPACE: Final = "/0"
 KEYS_NAMESPACE: Final = "/1"
@@ -88,7 +88,7 @@ class V2Store:
         self._expiring_count = 0
         self._moments: list[weakref.ref[Moment]] = []  # saves in progress
 
-    def get(self, path: str, *, recursive: bool = False) -> Event:
+    def get(self, path: str, *, recursive: bool = False) -> V2Event:
         """Return the node at `path`, a directory with its children, which are always sorted."""
         path = clean_path(path)
         try:
@@ -99,11 +99,11 @@ class V2Store:
         self.stats.gets_success += 1
         self.recursive_gets += recursive
         view = node.view_listed(is_recursive=recursive, now_ns=self.now_ns)
-        return Event(GET, view, etcd_index=self.current_index)
+        return V2Event(GET, view, etcd_index=self.current_index)
 
     def set(
         self, path: str, value: str = "", *, is_dir: bool = False, expire_ns: int = 0, is_refresh: bool = False
-    ) -> Event:
+    ) -> V2Event:
         """Create a file or an empty directory at `path`; replace an existing file."""
         path = clean_path(path)
         try:
@@ -123,7 +123,7 @@ class V2Store:
 
     def create(
         self, path: str, value: str = "", *, is_dir: bool = False, is_unique: bool = False, expire_ns: int = 0
-    ) -> Event:
+    ) -> V2Event:
         """Create a file or directory at `path`, or, if `is_unique`, below it with a unique name."""
         if is_unique:
             path = f"{path}/{self.current_index + 1:020d}"
@@ -137,7 +137,7 @@ class V2Store:
 
     def update(
         self, path: str, value: str, *, expire_ns: int = 0, is_refresh: bool = False, may_be_dir: bool = True
-    ) -> Event:
+    ) -> V2Event:
         """Change the value and the time to live of a file, or the time to live of a directory.
 
         Without `may_be_dir`, a directory is refused, as in members of 3.5.
@@ -165,7 +165,7 @@ class V2Store:
         node.show_expiration(event.node, self.now_ns)
         return self._notify(event, is_refresh)
 
-    def delete(self, path: str, *, is_dir: bool = False, recursive: bool = False) -> Event:
+    def delete(self, path: str, *, is_dir: bool = False, recursive: bool = False) -> V2Event:
         """Remove a file; a directory only if `is_dir`, one that is not empty only if `recursive`."""
         path = clean_path(path)
         if path in self._read_only:
@@ -192,7 +192,7 @@ class V2Store:
         value: str,
         expire_ns: int = 0,
         is_refresh: bool = False,
-    ) -> Event:
+    ) -> V2Event:
         """Change the value of a file if it is as expected. An empty `prev_value` and a zero `prev_index` match all."""
         path = clean_path(path)
         if path in self._read_only:
@@ -210,7 +210,7 @@ class V2Store:
         self.stats.compare_and_swap_success += 1
         return self._notify(event, is_refresh)
 
-    def compare_and_delete(self, path: str, *, prev_value: str, prev_index: int) -> Event:
+    def compare_and_delete(self, path: str, *, prev_value: str, prev_index: int) -> V2Event:
         """Remove a file if it is as expected."""
         path = clean_path(path)
         try:
@@ -225,7 +225,7 @@ class V2Store:
         self.stats.compare_and_delete_success += 1
         return self._remove(COMPARE_AND_DELETE, node)
 
-    def watch(self, path: str, *, is_recursive: bool, is_stream: bool, since_index: int = 0) -> Watcher:
+    def watch(self, path: str, *, is_recursive: bool, is_stream: bool, since_index: int = 0) -> V2Watcher:
         """Start a watcher for the next event of `path`, or for the first one from `since_index` on.
 
         If that event has happened already, the watcher ends with it, even a stream. (etcd leaves such a stream open,
@@ -234,7 +234,7 @@ class V2Store:
         self.watchers.asked_total += 1
         path = clean_path(path)
         since_index = since_index or self.current_index + 1
-        watcher = Watcher(
+        watcher = V2Watcher(
             path,
             is_recursive=is_recursive,
             is_stream=is_stream,
@@ -257,9 +257,9 @@ class V2Store:
         self._drop_stale_expiring()
         return bool(self._expiring)
 
-    def delete_expired_keys(self, cutoff_ns: int) -> list[Event]:
+    def delete_expired_keys(self, cutoff_ns: int) -> list[V2Event]:
         """Remove nodes that expire at or before `cutoff_ns`, a SYNC entry's time. Each removal has its own index."""
-        events: list[Event] = []
+        events: list[V2Event] = []
         while self.has_ttl_keys() and self._expiring[0][0] <= cutoff_ns:
             node = heapq.heappop(self._expiring)[-1]
             self.stats.expire_count += 1
@@ -371,7 +371,9 @@ class V2Store:
             node = child
         return node
 
-    def _insert(self, path: str, is_dir: bool, value: str, expire_ns: int, *, action: str, may_replace: bool) -> Event:
+    def _insert(
+        self, path: str, is_dir: bool, value: str, expire_ns: int, *, action: str, may_replace: bool
+    ) -> V2Event:
         """Create a node at a clean path, and increase the index."""
         self._check_writable(path)
         index = self.current_index + 1
@@ -396,23 +398,23 @@ class V2Store:
         self._set_expiration(node, expire_ns if expire_ns >= _EXPIRE_NS_MIN else 0)
         node.show_expiration(view, self.now_ns)
         self.current_index = index
-        return Event(action, view, etcd_index=index)
+        return V2Event(action, view, etcd_index=index)
 
-    def _begin(self, action: str, node: Node) -> Event:
+    def _begin(self, action: str, node: Node) -> V2Event:
         """Increase the index, and return the event for a change of `node`. Call this before the change."""
         self.current_index += 1
         view = NodeView(node.path, modified_index=self.current_index, created_index=node.created_index)
         before = node.view(is_recursive=False, now_ns=self.now_ns)
-        return Event(action, view, before, self.current_index)
+        return V2Event(action, view, before, self.current_index)
 
-    def _write(self, node: Node, event: Event, value: str) -> None:
+    def _write(self, node: Node, event: V2Event, value: str) -> None:
         """Set the value of a file."""
         self._keep(node)
         self.size_bytes += len(value) - len(node.value)
         node.value = event.node.value = value
         node.modified_index = self.current_index
 
-    def _remove(self, action: str, node: Node) -> Event:
+    def _remove(self, action: str, node: Node) -> V2Event:
         """Remove a node and all nodes below it, and notify the watchers."""
         event = self._begin(action, node)
         event.node.is_dir = node.is_dir()
@@ -439,7 +441,7 @@ class V2Store:
         self.size_bytes -= sum(map(Node.size, removed))
         return removed
 
-    def _notify(self, event: Event, is_refresh: bool = False, removed: Sequence[Node] = ()) -> Event:
+    def _notify(self, event: V2Event, is_refresh: bool = False, removed: Sequence[Node] = ()) -> V2Event:
         event.is_refresh = is_refresh
         self.history.add(event)
         if not is_refresh:

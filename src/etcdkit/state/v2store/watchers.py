@@ -20,13 +20,13 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from etcdkit.state.v2store.errors import EVENT_INDEX_CLEARED, V2Error
-from etcdkit.state.v2store.event import DELETE, EXPIRE, Event, EventHistory
+from etcdkit.state.v2store.event import DELETE, EXPIRE, EventHistory, V2Event
 
 # As in etcd: the events that are queued for a client that does not read.
 EVENTS_WAITING_MAX: Final = 100
 
 
-class Watcher:
+class V2Watcher:
     """One watch of a client. `start_index` is the store's index at its start."""
 
     __slots__ = (
@@ -50,9 +50,9 @@ class Watcher:
         self.is_over = False  # no further events will come
         self.is_woken = False  # the hub has it in its list of watchers to wake
         self.wake: Callable[[], None] = _is_not_heard  # called if there are events to take, or it is over
-        self._events: list[Event] = []  # Invariant: at most EVENTS_WAITING_MAX.
+        self._events: list[V2Event] = []  # Invariant: at most EVENTS_WAITING_MAX.
 
-    def add(self, event: Event) -> None:
+    def add(self, event: V2Event) -> None:
         """Queue an event; if the queue is full, end the watcher."""
         if len(self._events) == EVENTS_WAITING_MAX:
             self.is_over = True
@@ -60,7 +60,7 @@ class Watcher:
         self._events.append(event)
         self.is_over = not self.is_stream
 
-    def take_events(self) -> list[Event]:
+    def take_events(self) -> list[V2Event]:
         events, self._events = self._events, []
         return events
 
@@ -71,14 +71,14 @@ class WatcherHub:
     def __init__(self) -> None:
         self.count = 0
         self.asked_total = 0
-        self._by_path: dict[str, dict[Watcher, None]] = {}  # Invariant: no empty inner dict.
-        self._woken: list[Watcher] = []  # watchers to wake: they have events to take, or are over
+        self._by_path: dict[str, dict[V2Watcher, None]] = {}  # Invariant: no empty inner dict.
+        self._woken: list[V2Watcher] = []  # watchers to wake: they have events to take, or are over
 
-    def add(self, watcher: Watcher) -> None:
+    def add(self, watcher: V2Watcher) -> None:
         self._by_path.setdefault(watcher.path, {})[watcher] = None
         self.count += 1
 
-    def remove(self, watcher: Watcher) -> None:
+    def remove(self, watcher: V2Watcher) -> None:
         """Remove a watcher, if it was not removed before."""
         at_path = self._by_path.get(watcher.path, {})
         if watcher in at_path:
@@ -87,7 +87,7 @@ class WatcherHub:
             if not at_path:
                 del self._by_path[watcher.path]
 
-    def notify(self, event: Event, removed_paths: Iterable[str] = ()) -> None:
+    def notify(self, event: V2Event, removed_paths: Iterable[str] = ()) -> None:
         """Give an event to its watchers. `removed_paths`: all paths that it removed."""
         if not self.count:
             return
@@ -115,14 +115,14 @@ class WatcherHub:
         """Whether `take_woken` would return any."""
         return bool(self._woken)
 
-    def take_woken(self) -> list[Watcher]:
+    def take_woken(self) -> list[V2Watcher]:
         """Return the watchers to wake, and forget them."""
         woken, self._woken = self._woken, []
         for watcher in woken:
             watcher.is_woken = False
         return woken
 
-    def _notify_at(self, path: str, event: Event, *, is_removed: bool = False) -> None:
+    def _notify_at(self, path: str, event: V2Event, *, is_removed: bool = False) -> None:
         watchers = self._by_path.get(path)
         if watchers is None:
             return
@@ -130,7 +130,7 @@ class WatcherHub:
         if not is_exact and _is_hidden_from(path, event.node.key):
             return
         # Usually all of them end, and a new dict is faster than a removal of each.
-        staying: dict[Watcher, None] = {}
+        staying: dict[V2Watcher, None] = {}
         for watcher in watchers:
             if (watcher.is_recursive or is_exact or is_removed) and event.node.modified_index >= watcher.since_index:
                 watcher.add(event)
@@ -143,13 +143,13 @@ class WatcherHub:
         else:
             del self._by_path[path]
 
-    def _wake(self, watcher: Watcher) -> None:
+    def _wake(self, watcher: V2Watcher) -> None:
         if not watcher.is_woken:
             watcher.is_woken = True
             self._woken.append(watcher)
 
 
-def find_event(history: EventHistory, path: str, since_index: int, *, is_recursive: bool) -> Event | None:
+def find_event(history: EventHistory, path: str, since_index: int, *, is_recursive: bool) -> V2Event | None:
     """Return the first event for `path` from `since_index` on; None if it has not happened yet.
 
     Raise V2Error, without the store's index, if the history does not go back to `since_index`.

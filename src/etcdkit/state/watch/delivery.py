@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.event import ChangeSource, Event, Unit, encode_units
+from etcdkit.state.watch.event import ChangeSource, Unit, WatchEvent, encode_units
 from etcdkit.state.watch.response import Fanout, Item, encode_header
 from etcdkit.state.watch.watcher import Bucket, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
@@ -194,5 +194,5 @@ class Delivery:
             self.events_sent += unit.event_count
         return None
 
-    def encode(self, events: list[Event], bits: int) -> list[Unit]:
+    def encode(self, events: list[WatchEvent], bits: int) -> list[Unit]:
         return encode_units(events, bits, self._source, self._fragment_bytes_max) if events else []

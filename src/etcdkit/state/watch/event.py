@@ -46,7 +46,7 @@ class ChangeSource(Protocol):
         """Return the encoded KeyValue of `key` at `revision`; None if it did not exist then, or was compacted."""
 
 
-class Event:
+class WatchEvent:
     """A change as watchers receive it. It is encoded at its first use."""
 
     __slots__ = ("change", "revision", "skip_bit", "_plain", "_with_previous")
@@ -94,7 +94,7 @@ class Unit:
         self.event_count = event_count
 
 
-def encode_units(events: list[Event], bits: int, source: ChangeSource, fragment_bytes_max: int) -> list[Unit]:
+def encode_units(events: list[WatchEvent], bits: int, source: ChangeSource, fragment_bytes_max: int) -> list[Unit]:
     """Return `events`, which are in order and not empty, as units for a watcher with the options `bits`."""
     if len(events) == 1:
         event = events[0]
@@ -119,7 +119,7 @@ def encode_units(events: list[Event], bits: int, source: ChangeSource, fragment_
     ]
 
 
-def _cut_at_revisions(events: list[Event], chunks: list[bytes], limit: int) -> list[tuple[int, int]]:
+def _cut_at_revisions(events: list[WatchEvent], chunks: list[bytes], limit: int) -> list[tuple[int, int]]:
     """Return index ranges that hold whole revisions and at most `limit` bytes, or one revision."""
     ranges = []
     start = 0  # of the unit

@@ -22,7 +22,7 @@ from typing import Final
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
-from etcdkit.state.watch.event import ChangeSource, Event, Unit
+from etcdkit.state.watch.event import ChangeSource, Unit, WatchEvent
 from etcdkit.state.watch.range_tree import OPEN_END
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.watcher import ATTACHED, GONE, UNSYNCED, Stream, Watcher
@@ -51,9 +51,9 @@ class SortedKeys:
         self._changes = changes
         self._order = sorted(range(len(changes)), key=lambda index: changes[index].key)
         self._keys = [changes[index].key for index in self._order]
-        self._events: list[Event | None] = [None] * len(changes)
+        self._events: list[WatchEvent | None] = [None] * len(changes)
 
-    def select(self, key: bytes, range_end: bytes | None, first_revision: int) -> list[Event]:
+    def select(self, key: bytes, range_end: bytes | None, first_revision: int) -> list[WatchEvent]:
         """Return the events of the range from `first_revision` on, in order."""
         keys = self._keys
         start = bisect_left(keys, key)
@@ -67,8 +67,8 @@ class SortedKeys:
             if self._changes[index].revision >= first_revision
         ]
 
-    def _make(self, index: int) -> Event:
-        event = self._events[index] = Event(self._changes[index])
+    def _make(self, index: int) -> WatchEvent:
+        event = self._events[index] = WatchEvent(self._changes[index])
         return event
 
 

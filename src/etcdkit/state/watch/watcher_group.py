@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.event import Event
+from etcdkit.state.watch.event import WatchEvent
 from etcdkit.state.watch.range_tree import RangeTree
 from etcdkit.state.watch.watcher import ATTACHED, Bucket, Stream, Watcher
 
@@ -72,9 +72,9 @@ class WatcherGroup:
         if not watched.variants:
             self._drop(watched)
 
-    def match(self, changes: Sequence[Change]) -> dict[WatchedRange, list[Event]]:
+    def match(self, changes: Sequence[Change]) -> dict[WatchedRange, list[WatchEvent]]:
         """Return the events of `changes` for each watcher group that they concern, in order."""
-        matched: dict[WatchedRange, list[Event]] = {}
+        matched: dict[WatchedRange, list[WatchEvent]] = {}
         exact = self._exact
         has_ranges = bool(self._by_range)
         stabbed = self._stabbed
@@ -83,7 +83,7 @@ class WatcherGroup:
             event = None
             watched = exact.get(key)
             if watched is not None:
-                event = Event(change)
+                event = WatchEvent(change)
                 events = matched.get(watched)
                 if events is None:
                     matched[watched] = [event]
@@ -97,7 +97,7 @@ class WatcherGroup:
             if not watched_ranges:
                 continue
             if event is None:
-                event = Event(change)
+                event = WatchEvent(change)
             for watched in watched_ranges:
                 events = matched.get(watched)
                 if events is None:

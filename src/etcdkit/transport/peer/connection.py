@@ -44,7 +44,7 @@ class Handler(Protocol):
     def on_lost(self, error: Exception | None) -> None: ...
 
 
-class Request:
+class RequestHead:
     """The head of a request. Header names are in lower case."""
 
     def __init__(self, method: str, path: str, headers: dict[str, str]) -> None:
@@ -148,7 +148,7 @@ class PeerConnection(asyncio.Protocol):
             self._handler.on_end()
 
     def _begin(self, parser: httptools.HttpRequestParser) -> None:
-        request = Request(
+        request = RequestHead(
             parser.get_method().decode("latin-1"),
             bytes(self._url).partition(b"?")[0].decode("latin-1"),
             self._headers,

@@ -17,7 +17,7 @@ OBSERVATIONS_MAX: Final = 1_024
 Observation = tuple[int, float]
 
 
-class Counters:
+class PeerCounters:
     """Counts per member id. Byte counts are those of the messages, as in etcd, without the HTTP around them."""
 
     def __init__(self) -> None:

@@ -20,7 +20,7 @@ from etcdkit.raft.constants import LOCAL_MESSAGES, LOCAL_THREADS, MESSAGE_NAMES,
 from etcdkit.transport.peer.world import World
 
 
-class Refusal(NamedTuple):
+class MessageRefusal(NamedTuple):
     """The HTTP answer for a message that is refused."""
 
     status: int
@@ -30,8 +30,8 @@ class Refusal(NamedTuple):
         return json.dumps({"message": self.text}, separators=(",", ":")).encode()
 
 
-REMOVED: Final = Refusal(403, "cannot process message from removed member")
-NOT_OURS: Final = Refusal(403, "cannot process message to mismatch member")
+REMOVED: Final = MessageRefusal(403, "cannot process message from removed member")
+NOT_OURS: Final = MessageRefusal(403, "cannot process message to mismatch member")
 
 
 class MessageFilter:
@@ -40,7 +40,7 @@ class MessageFilter:
     def __init__(self, world: World) -> None:
         self._world = world
 
-    def take(self, message: Message) -> Refusal | None:
+    def take(self, message: Message) -> MessageRefusal | None:
         """Give the message to the receiver, drop it, or return why it is refused."""
         refusal = self.check(message)
         if refusal is not None:
@@ -51,7 +51,7 @@ class MessageFilter:
             self._log("dropped a malformed Raft message", message)
         return None
 
-    def check(self, message: Message) -> Refusal | None:
+    def check(self, message: Message) -> MessageRefusal | None:
         """Return why the message is refused, judged by its sender and its addressee alone."""
         if self._world.receiver.is_removed(message.from_):
             self._log("rejected Raft message from removed member", message)

@@ -27,7 +27,7 @@ from etcdkit.base.log import log_debug, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, NO_MEMBER
-from etcdkit.transport.peer.counters import Counters
+from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.message_filter import MessageFilter
 from etcdkit.transport.peer.peer import Peer, Remote
 from etcdkit.transport.peer.receiver import Receiver
@@ -65,7 +65,7 @@ class PeerNetwork:
             timeouts=timeouts or Timeouts(),
             receiver=receiver,
             tls=tls,
-            counters=Counters(),
+            counters=PeerCounters(),
             log=logger,
             rng=rng,
             tasks=self._tasks,
@@ -200,7 +200,7 @@ class PeerNetwork:
     def is_active(self, member_id: int) -> bool:
         return self.active_since(member_id) is not None
 
-    def metrics(self) -> Counters:
+    def metrics(self) -> PeerCounters:
         """Return the live counters; see their class."""
         return self.world.counters
 

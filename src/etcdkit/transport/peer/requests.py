@@ -16,9 +16,9 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
-from etcdkit.transport.peer.connection import PeerConnection, Request
+from etcdkit.transport.peer.connection import PeerConnection, RequestHead
 from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64, FrameError, decode_message
-from etcdkit.transport.peer.message_filter import Refusal, is_well_formed
+from etcdkit.transport.peer.message_filter import MessageRefusal, is_well_formed
 from etcdkit.transport.peer.receiver import SnapshotRefused
 from etcdkit.transport.peer.snapshot_file import SnapshotFile
 from etcdkit.transport.peer.stream_writer import StreamWriter
@@ -39,7 +39,7 @@ JSON: Final = "application/json"
 class RaftPost:
     """One raft message in a POST of its own."""
 
-    def __init__(self, server: PeerServer, connection: PeerConnection, request: Request) -> None:
+    def __init__(self, server: PeerServer, connection: PeerConnection, request: RequestHead) -> None:
         self._server = server
         self._connection = connection
         self._sender = sender_of(request)
@@ -108,7 +108,7 @@ class StreamRequest:
 class SnapshotUpload:
     """A posted snapshot: the message is read into memory, the database is written to disk."""
 
-    def __init__(self, server: PeerServer, connection: PeerConnection, request: Request) -> None:
+    def __init__(self, server: PeerServer, connection: PeerConnection, request: RequestHead) -> None:
         self._server = server
         self._world = server.world
         self._connection = connection
@@ -257,11 +257,11 @@ class SnapshotUpload:
         )
 
 
-def answer_refusal(connection: PeerConnection, refusal: Refusal) -> None:
+def answer_refusal(connection: PeerConnection, refusal: MessageRefusal) -> None:
     connection.answer(refusal.status, refusal.body(), content_type=JSON)
 
 
-def sender_of(request: Request) -> int:
+def sender_of(request: RequestHead) -> int:
     """Return the id in X-Server-From, or 0."""
     return parse_id(request.headers.get("x-server-from", "")) or 0
 

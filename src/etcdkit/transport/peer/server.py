@@ -16,7 +16,7 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.transport.mux import ProtocolServer
-from etcdkit.transport.peer.connection import Handler, PeerConnection, Request
+from etcdkit.transport.peer.connection import Handler, PeerConnection, RequestHead
 from etcdkit.transport.peer.network import PeerNetwork
 from etcdkit.transport.peer.pipeline import RAFT_PATH
 from etcdkit.transport.peer.probe import PROBE_PATH, format_answer
@@ -61,7 +61,7 @@ class PeerServer:
         for connection in sorted(self.connections, key=id):
             connection.abort()
 
-    def begin(self, request: Request, connection: PeerConnection) -> Handler | None:
+    def begin(self, request: RequestHead, connection: PeerConnection) -> Handler | None:
         """Return the request's handler, or None if it has been answered already."""
         if request.path == PROBE_PATH:
             connection.answer(200, format_answer(time.time()))
@@ -93,7 +93,7 @@ class PeerServer:
             headers.append(("X-Server-Version", self.world.identity.server_version))
         return headers
 
-    def _find_incompatible(self, request: Request) -> str:
+    def _find_incompatible(self, request: RequestHead) -> str:
         """Return etcd's text for why this peer cannot be in our cluster; empty if it can."""
         try:
             check_compatible(self.world.identity, request.headers)
@@ -106,13 +106,13 @@ class PeerServer:
             return "cluster ID mismatch"
         return ""
 
-    def _add_remote(self, request: Request) -> None:
+    def _add_remote(self, request: RequestHead) -> None:
         """Add the sender as a remote if the request carries its URLs."""
         sender, urls = sender_of(request), request.headers.get("x-peerurls", "")
         if sender and urls:
             self.network.add_remote(sender, urls.split(","))
 
-    def _begin_stream(self, request: Request, connection: PeerConnection) -> Handler | None:
+    def _begin_stream(self, request: RequestHead, connection: PeerConnection) -> Handler | None:
         kind, name = _split_stream_path(request.path)
         if kind is None:
             connection.answer(404, "invalid path")
@@ -152,7 +152,7 @@ class PeerServer:
     def known(self, sender: int) -> int:
         return sender if self.network.knows(sender) else STRANGER
 
-    def _log(self, text: str, request: Request, **fields: object) -> None:
+    def _log(self, text: str, request: RequestHead, **fields: object) -> None:
         own = self.world.identity
         log_warn(
             self.world.log,

@@ -7,14 +7,14 @@ import logging
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_debug, log_info, log_warn
-from etcdkit.transport.peer.counters import Counters
+from etcdkit.transport.peer.counters import PeerCounters
 
 
 class PeerStatus:
     """Invariant: `since` is a loop time while the peer is reachable, None otherwise."""
 
     def __init__(
-        self, member_id: int, *, loop: asyncio.AbstractEventLoop, logger: logging.Logger, counters: Counters
+        self, member_id: int, *, loop: asyncio.AbstractEventLoop, logger: logging.Logger, counters: PeerCounters
     ) -> None:
         self._member_id = member_id
         self._loop = loop

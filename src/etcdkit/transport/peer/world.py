@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.transport.peer.counters import Counters
+from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.receiver import Receiver
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.tls import TlsClient
@@ -25,7 +25,7 @@ class World:
     timeouts: Timeouts
     receiver: Receiver
     tls: TlsClient | None  # for peers with https; without it they are not reached
-    counters: Counters
+    counters: PeerCounters
     log: logging.Logger
     rng: random.Random
     tasks: TaskOwner

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from etcdkit.api.dashboard import app as module
-from etcdkit.api.dashboard.app import Dashboard, Reply, Request
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.app import Dashboard, DashboardRequest, Reply
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.guard import HEADER, Guard
 from etcdkit.api.dashboard.member_calls import MemberCalls
@@ -28,11 +28,11 @@ HEADERS = {"host": "localhost", HEADER: "1"}
 NO_CALLS: Any = None
 
 
-def post(name: str, body: bytes = b"{}", headers: dict[str, str] | None = None) -> Request:
-    return Request("POST", f"/dashboard/api/{name}", HEADERS if headers is None else headers, body, False)
+def post(name: str, body: bytes = b"{}", headers: dict[str, str] | None = None) -> DashboardRequest:
+    return DashboardRequest("POST", f"/dashboard/api/{name}", HEADERS if headers is None else headers, body, False)
 
 
-async def answer(request: Request, calls: Any = None, *, may_change: bool = True) -> Reply:
+async def answer(request: DashboardRequest, calls: Any = None, *, may_change: bool = True) -> Reply:
     assert DASHBOARD.refuse(request) is None
     return await DASHBOARD.answer(request, calls or NO_CALLS, may_change=may_change, session={"user": ""})
 
@@ -45,7 +45,7 @@ def fields_of(reply: Reply) -> Any:
 def test_every_answer_forbids_frames_and_foreign_scripts() -> None:
     refused = DASHBOARD.refuse(post("overview", headers={"host": "localhost"}))
     assert refused is not None and refused.status == 403
-    page = run(answer(Request("GET", "/dashboard/", HEADERS, b"", False)))
+    page = run(answer(DashboardRequest("GET", "/dashboard/", HEADERS, b"", False)))
     for reply in (refused, page, run(answer(post("session"))), run(answer(post("nothing")))):
         policy = reply.headers["content-security-policy"]
         assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
@@ -59,11 +59,11 @@ def test_methods_and_paths() -> None:
         ("POST", "/dashboard/", 405),
         ("OPTIONS", "/dashboard/api/overview", 405),
     ):
-        refused = DASHBOARD.refuse(Request(method, path, HEADERS, b"", False))
+        refused = DASHBOARD.refuse(DashboardRequest(method, path, HEADERS, b"", False))
         assert refused is not None and refused.status == status
     assert run(answer(post("nothing"))).status == 404
-    assert run(answer(Request("GET", "/dashboard/nothing", HEADERS, b"", False))).status == 404
-    moved = run(answer(Request("GET", "/dashboard", HEADERS, b"", False)))
+    assert run(answer(DashboardRequest("GET", "/dashboard/nothing", HEADERS, b"", False))).status == 404
+    moved = run(answer(DashboardRequest("GET", "/dashboard", HEADERS, b"", False)))
     assert (moved.status, moved.headers["location"]) == (308, "/dashboard/")
 
 
@@ -76,10 +76,10 @@ def test_a_read_only_page_changes_nothing(name: str) -> None:
 
 @pytest.mark.parametrize(("error", "status"), [(PermissionDenied(), 403), (UserEmpty(), 401)])
 def test_errors_have_their_status(monkeypatch: pytest.MonkeyPatch, error: EtcdError, status: int) -> None:
-    async def failing(calls: Calls, fields: Fields) -> dict[str, Any]:
+    async def failing(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         raise error
 
-    async def failing_late(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, None]:
+    async def failing_late(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
         if fields.flag("begin"):
             yield b"first\n"
         raise error

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from etcdkit.api.gateway.app import Gateway
+from etcdkit.api.gateway.app import JsonGateway
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
@@ -19,12 +19,12 @@ from tests.unit.event_loop import run, until
 
 
 @asynccontextmanager
-async def open_gateway(tmp_path: Path) -> AsyncIterator[tuple[Server, Gateway]]:
+async def open_gateway(tmp_path: Path) -> AsyncIterator[tuple[Server, JsonGateway]]:
     async with running_server(tmp_path) as (server, api):
-        yield server, Gateway(api.gateway, message_bytes_max=1000)
+        yield server, JsonGateway(api.gateway, message_bytes_max=1000)
 
 
-async def ask(gateway: Gateway, path: str, body: bytes = b"{}", **options: str) -> FakeClient:
+async def ask(gateway: JsonGateway, path: str, body: bytes = b"{}", **options: str) -> FakeClient:
     client = FakeClient(path, body, headers=options)
     client.end_body()
     await gateway(client.scope, client.receive, client.send)
@@ -119,7 +119,7 @@ def test_a_bug_of_a_handler_is_told_to_the_loop() -> None:
     async def scenario() -> None:
         told: list[dict[str, object]] = []
         asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
-        gateway = Gateway(LocalMethods({b"/etcdserverpb.KV/Put": UnaryMethod(break_down)}), message_bytes_max=100)
+        gateway = JsonGateway(LocalMethods({b"/etcdserverpb.KV/Put": UnaryMethod(break_down)}), message_bytes_max=100)
         client = await ask(gateway, "/v3/kv/put")
         assert client.status == 500 and b"AssertionError: a bug" in client.body
         assert isinstance(told[0]["exception"], AssertionError)

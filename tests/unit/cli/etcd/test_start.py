@@ -6,12 +6,12 @@ import json
 
 import pytest
 
-from etcdkit.cli.etcd.start import EXIT_REFUSED, EXIT_USAGE, SHADOWED_ADVICE, SHADOWED_TEXT, Exit, prepare
+from etcdkit.cli.etcd.start import EXIT_REFUSED, EXIT_USAGE, SHADOWED_ADVICE, SHADOWED_TEXT, EarlyExit, prepare
 
 
 def refusal(capfd: pytest.CaptureFixture[str], arguments: list[str], variables: dict[str, str]) -> tuple[int, str]:
     """Return the exit code, and what is written to standard error."""
-    with pytest.raises(Exit) as caught:
+    with pytest.raises(EarlyExit) as caught:
         prepare(["etcd", *arguments], variables)
     return caught.value.code, capfd.readouterr().err
 

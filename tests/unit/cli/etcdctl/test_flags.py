@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, Flag, FlagError, FlagSet
+from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagError, FlagSet
 
 FLAGS = FlagSet(
     [
-        Flag("all", BOOL, "false", "", "a"),
-        Flag("write-out", STRING, "simple", "", "w"),
-        Flag("limit", INT, "0", ""),
-        Flag("wait", DURATION, "5s", ""),
-        Flag("endpoints", STRINGS, "x:1", ""),
+        CommandFlag("all", BOOL, "false", "", "a"),
+        CommandFlag("write-out", STRING, "simple", "", "w"),
+        CommandFlag("limit", INT, "0", ""),
+        CommandFlag("wait", DURATION, "5s", ""),
+        CommandFlag("endpoints", STRINGS, "x:1", ""),
     ]
 )
 

@@ -7,7 +7,7 @@ from typing import Any, cast
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.mirror import Mirror
+from etcdkit.cli.etcdctl.mirror import MirrorJob
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation
 from etcdkit.pb import kv_pb2
@@ -63,11 +63,11 @@ def event(revision: int, key: str, value: str | None) -> kv_pb2.Event:
     return kv_pb2.Event(type=kind, kv=kv)
 
 
-def mirror(source: Source, *, first_revision: int = 0, changes_max: int = 128) -> tuple[list[list[str]], Mirror]:
+def mirror(source: Source, *, first_revision: int = 0, changes_max: int = 128) -> tuple[list[list[str]], MirrorJob]:
     """Copy until the source has compacted what is next; return what was written."""
     destination = Destination()
     clients = cast(RpcClient, source), cast(RpcClient, destination)
-    copy = Mirror(*clients, prefix=b"a/", new_prefix=b"b/", changes_max=changes_max)
+    copy = MirrorJob(*clients, prefix=b"a/", new_prefix=b"b/", changes_max=changes_max)
     with pytest.raises(EtcdError, match="required revision has been compacted"):
         copy.run(first_revision)
     return destination.written, copy

@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.http import HttpAnswer
+from etcdkit.cli.etcdctl2.http import V2Response
 
 
 @pytest.mark.parametrize(
@@ -21,12 +21,12 @@ from etcdkit.cli.etcdctl2.http import HttpAnswer
 )
 def test_what_is_no_record(body: bytes, text: str) -> None:
     with pytest.raises(ClientError) as error:
-        read_record(HttpAnswer(200, {}, body))
+        read_record(V2Response(200, {}, body))
     assert str(error.value) == text
 
 
 def test_unexpected_answers() -> None:
-    refused = HttpAnswer(409, {}, b'{"message":"no"}')
+    refused = V2Response(409, {}, b'{"message":"no"}')
     with pytest.raises(ClientError, match="^unexpected status code 409$"):
         check_status(refused, 200, 201)
     with pytest.raises(ClientError, match="^no$"):

@@ -6,7 +6,7 @@ from math import inf
 
 import pytest
 
-from etcdkit.cli.etcdctl2.auth import Auth, Role
+from etcdkit.cli.etcdctl2.auth import RolePaths, V2AuthClient
 from etcdkit.cli.etcdctl2.client import ClientError
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 from tests.unit.cli.etcdctl2.test_client import client
@@ -17,7 +17,7 @@ ROLE = {"role": "r", "permissions": {"kv": {"read": ["/a"], "write": None}}}
 def test_users() -> None:
     jim = {"user": "jim", "roles": [ROLE]}
     with member_with(answer({"users": [jim]}), answer(jim), answer(jim, 201), answer({"message": "no"}, 409)) as member:
-        auth = Auth(client(member.url))
+        auth = V2AuthClient(client(member.url))
         assert auth.list_users(inf) == ["jim"]
         assert auth.get_user("jim", inf) == ("jim", ["r"])
         auth.add_user("jim", "pw", inf)
@@ -31,10 +31,10 @@ def test_users() -> None:
 
 def test_roles() -> None:
     with member_with(answer({"roles": [ROLE]}), answer(ROLE), answer(ROLE)) as member:
-        auth = Auth(client(member.url))
+        auth = V2AuthClient(client(member.url))
         assert auth.list_roles(inf) == ["r"]
-        assert auth.get_role("r", inf) == Role("r", ["/a"], [])
-        assert auth.change_role("r", "revoke", read=["/a"], write=[], until=inf) == Role("r", ["/a"], [])
+        assert auth.get_role("r", inf) == RolePaths("r", ["/a"], [])
+        assert auth.change_role("r", "revoke", read=["/a"], write=[], until=inf) == RolePaths("r", ["/a"], [])
     nothing = '"permissions":{"kv":{"read":null,"write":null}}'
     assert member.requests[2] == (
         f'PUT /v2/auth/roles/r {{"role":"r",{nothing},"revoke":{{"kv":{{"read":["/a"],"write":null}}}}}}'

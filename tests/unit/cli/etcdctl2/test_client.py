@@ -7,14 +7,14 @@ from time import monotonic
 
 import pytest
 
-from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, DeadlineExceeded, Request
+from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
 from tests.reference import free_port
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 from tests.unit.cli.etcdctl2.test_http import no_tls
 
 DEAD = "http://127.0.0.1:1"
 REFUSED = "dial tcp 127.0.0.1:1: connect: connection refused"
-GET = Request("GET", "/v2/keys/a b", {"x": "1", "a": "&"})
+GET = V2ClientRequest("GET", "/v2/keys/a b", {"x": "1", "a": "&"})
 
 
 def client(*endpoints: str, credentials: tuple[str, str] | None = None) -> ClientV2:
@@ -69,5 +69,5 @@ def test_redirections_are_followed_but_not_for_ever() -> None:
 
 
 def test_the_deadline_of_the_command_ends_the_search() -> None:
-    with pytest.raises(DeadlineExceeded, match="^context deadline exceeded$"):
+    with pytest.raises(CommandTimedOut, match="^context deadline exceeded$"):
         client(DEAD).ask(GET, monotonic() - 1)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdctl2.help import command_text, group_text
 
 FLAGS = (
-    Flag("long-name", BOOL, "false", "a switch", "l"),
-    Flag("p", BOOL, "false", "a short one"),
-    Flag("ttl", INT, "0", "a number"),
-    Flag("output", STRING, "simple", "a text: `form`", "o"),
+    CommandFlag("long-name", BOOL, "false", "a switch", "l"),
+    CommandFlag("p", BOOL, "false", "a short one"),
+    CommandFlag("ttl", INT, "0", "a number"),
+    CommandFlag("output", STRING, "simple", "a text: `form`", "o"),
 )
 
 

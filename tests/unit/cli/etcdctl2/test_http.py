@@ -11,7 +11,7 @@ from time import monotonic
 
 import pytest
 
-from etcdkit.cli.etcdctl2.http import HttpAnswer, HttpFailed, HttpMessage, Limits, TlsMaker, exchange
+from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
 from etcdkit.client.tls import default_context
 from etcdkit.embed.settings.urls import parse_url
 from tests.certificates import Authority
@@ -27,13 +27,13 @@ def no_tls(host: str) -> tuple[object, str]:
     raise AssertionError(host)
 
 
-def fetch(url: str, limits: Limits = NO_LIMITS) -> HttpAnswer:
+def fetch(url: str, limits: Limits = NO_LIMITS) -> V2Response:
     tls: TlsMaker = no_tls  # type: ignore[assignment]
     return exchange(parse_url(url), HttpMessage("GET", "/x?a=b"), limits=limits, tls=tls)
 
 
 def failure(url: str, limits: Limits = NO_LIMITS) -> tuple[str, bool]:
-    with pytest.raises(HttpFailed) as error:
+    with pytest.raises(NoResponse) as error:
         fetch(url, limits)
     return str(error.value), error.value.is_connection
 
@@ -41,8 +41,8 @@ def failure(url: str, limits: Limits = NO_LIMITS) -> tuple[str, bool]:
 def test_answers_with_and_without_a_length() -> None:
     chunked = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"
     with member_with(answer(b"abc", X_Etcd_Index="7"), b"HTTP/1.1 200 OK\r\n\r\nabc", chunked) as member:
-        assert fetch(member.url) == HttpAnswer(200, {"content-length": "3", "x-etcd-index": "7"}, b"abc")
-        assert fetch(member.url) == HttpAnswer(200, {}, b"abc")
+        assert fetch(member.url) == V2Response(200, {"content-length": "3", "x-etcd-index": "7"}, b"abc")
+        assert fetch(member.url) == V2Response(200, {}, b"abc")
         assert fetch(member.url).body == b"abc"
     assert member.requests == ["GET /x?a=b"] * 3
 
@@ -112,7 +112,7 @@ def test_a_server_that_wants_a_certificate_says_so(tmp_path: Path) -> None:
         thread = threading.Thread(target=refuse_certificate, args=(listener, wanting))
         thread.start()
         url = parse_url(f"https://127.0.0.1:{listener.getsockname()[1]}")
-        with pytest.raises(HttpFailed) as error:
+        with pytest.raises(NoResponse) as error:
             exchange(url, HttpMessage("GET", "/"), limits=NO_LIMITS, tls=lambda host: (trusting, host))
         thread.join()
     assert str(error.value) == "remote error: tls: certificate required"

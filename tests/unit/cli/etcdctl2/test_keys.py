@@ -7,7 +7,7 @@ from math import inf
 import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.keys import EMPTY_BODY, INVALID_JSON, Keys, Watcher, clean_path
+from etcdkit.cli.etcdctl2.keys import EMPTY_BODY, INVALID_JSON, EventPoller, Keys, clean_path
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 from tests.unit.cli.etcdctl2.test_client import client
 
@@ -52,7 +52,7 @@ def test_an_event_is_read_with_the_clusters_index() -> None:
 
 def test_a_watcher_goes_on_behind_the_last_event() -> None:
     with member_with(answer(node(index=6)), answer(b""), answer(node(index=8))) as member:
-        watcher = Watcher(Keys(client(member.url)), "/x", after_index=5, recursive=True)
+        watcher = EventPoller(Keys(client(member.url)), "/x", after_index=5, recursive=True)
         assert [watcher.wait_next().node.modified_index for _ in range(2)] == [6, 8]
     indexes = [request.partition("waitIndex=")[2] for request in member.requests]
     assert indexes == ["6", "7", "7"]

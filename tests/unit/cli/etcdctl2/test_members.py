@@ -7,7 +7,7 @@ from math import inf
 import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.members import ListedMember, Members
+from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from etcdkit.embed.settings.urls import UrlError
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 from tests.unit.cli.etcdctl2.test_client import client
@@ -18,7 +18,7 @@ RECORD = {"id": "a1", "name": "n", "peerURLs": ["http://p:1"], "clientURLs": ["h
 def test_members_are_listed_changed_and_removed() -> None:
     conflict = answer({"message": "no"}, 409)
     with member_with(answer({"members": [RECORD]}), answer(RECORD, 201), conflict, answer(b"", 204)) as member:
-        members = Members(client(member.url))
+        members = V2MembersClient(client(member.url))
         expected = ListedMember("a1", "n", ["http://p:1"], ["http://c:1", "http://d:1"])
         assert members.list_all(inf) == [expected]
         assert members.add("http://p:1", inf) == expected
@@ -38,7 +38,7 @@ def test_members_are_listed_changed_and_removed() -> None:
 def test_the_client_goes_over_to_what_members_publish() -> None:
     with member_with(answer({"members": [RECORD]}), answer({"members": []})) as member:
         asked = client(member.url)
-        Members(asked).sync(inf)
+        V2MembersClient(asked).sync(inf)
         assert sorted(asked.endpoints) == ["http://c:1", "http://d:1"]
         with pytest.raises(ClientError, match="^client: no endpoints available$"):
-            Members(client(member.url)).sync(inf)
+            V2MembersClient(client(member.url)).sync(inf)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, Flag
+from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
 from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdutl.help import usage_text
 
@@ -10,7 +10,11 @@ LEAF = Command(
     "leaf",
     "<file>",
     "does it",
-    flags=(Flag("quick", BOOL, "true", "be quick"), Flag("path", STRING, "/x", "where"), Flag("y", STRING, "", "why")),
+    flags=(
+        CommandFlag("quick", BOOL, "true", "be quick"),
+        CommandFlag("path", STRING, "/x", "where"),
+        CommandFlag("y", STRING, "", "why"),
+    ),
 )
 GROUP = Command("tool", "", "a tool", children=(LEAF, Command("old", "", "moved", deprecated="elsewhere")))
 

@@ -6,12 +6,12 @@ import pytest
 
 from etcdkit.cli.etcdctl.exits import BAD_FEATURE, Exit
 from etcdkit.cli.etcdctl.flags import FlagSet
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, flags_of
 
 
-def session(*words: str) -> Session:
-    return Session(FlagSet(flags_of([ROOT])).parse(words))
+def session(*words: str) -> OfflineSession:
+    return OfflineSession(FlagSet(flags_of([ROOT])).parse(words))
 
 
 def test_formats_are_known_by_name() -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, LATER, REFUSED, SECTIONS, WORKS, Flag, setting_flags
+from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, LATER, REFUSED, SECTIONS, WORKS, ServerFlag, setting_flags
 from etcdkit.embed.settings.flags import parse_value
 from tests.generators import load_generator
 
@@ -22,7 +22,7 @@ def test_names_are_unique_and_each_flag_has_a_section_of_the_help() -> None:
 
 
 @pytest.mark.parametrize("flag", setting_flags(), ids=lambda flag: flag.name)
-def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: Flag) -> None:
+def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: ServerFlag) -> None:
     assert parse_value(flag, flag.default) == getattr(Config(), flag.config_field)
 
 

@@ -8,11 +8,11 @@ import pytest
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
-from etcdkit.embed.settings.flag_table import LATER, REFUSED, Flag, setting_flags
+from etcdkit.embed.settings.flag_table import LATER, REFUSED, ServerFlag, setting_flags
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 
 
-def other_value(flag: Flag) -> object:
+def other_value(flag: ServerFlag) -> object:
     value = getattr(Config(), flag.config_field)
     if isinstance(value, bool):
         return not value
@@ -24,7 +24,7 @@ def other_value(flag: Flag) -> object:
 @pytest.mark.parametrize(
     "flag", [flag for flag in setting_flags() if flag.support in (LATER, REFUSED)], ids=lambda flag: flag.name
 )
-def test_a_flag_for_later_is_refused_unless_it_is_at_its_default(flag: Flag) -> None:
+def test_a_flag_for_later_is_refused_unless_it_is_at_its_default(flag: ServerFlag) -> None:
     config = dataclasses.replace(Config(), **{flag.config_field: other_value(flag)})  # type: ignore[arg-type]
 
     with pytest.raises(NotSupportedYet, match="is not supported( yet)?: "):
@@ -34,7 +34,7 @@ def test_a_flag_for_later_is_refused_unless_it_is_at_its_default(flag: Flag) -> 
 @pytest.mark.parametrize(
     "flag", [flag for flag in setting_flags() if flag.support not in (LATER, REFUSED)], ids=lambda flag: flag.name
 )
-def test_other_flags_pass(flag: Flag) -> None:
+def test_other_flags_pass(flag: ServerFlag) -> None:
     if flag.kind in ("urls", "select"):
         return  # their values are looked at one by one, below
     config = dataclasses.replace(Config(), **{flag.config_field: other_value(flag)})  # type: ignore[arg-type]

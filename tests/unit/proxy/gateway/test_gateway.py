@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Target
-from etcdkit.proxy.gateway.gateway import Gateway
-from etcdkit.proxy.gateway.remotes import Remote, Remotes
+from etcdkit.embed.discovery.dns import SrvTarget
+from etcdkit.proxy.gateway.gateway import TcpGateway
+from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.transport.listener import Listener
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
@@ -19,8 +19,8 @@ from tests.unit.proxy.behind import ask_name, server
 
 @asynccontextmanager
 async def gateway(*ports: int) -> AsyncIterator[int]:
-    remotes = Remotes([Remote(Target("127.0.0.1", port)) for port in ports], random.Random(1))
-    made = Gateway(remotes, retry_seconds=0.01, check=None, log=silent_logger())
+    remotes = Remotes([GatewayEndpoint(SrvTarget("127.0.0.1", port)) for port in ports], random.Random(1))
+    made = TcpGateway(remotes, retry_seconds=0.01, check=None, log=silent_logger())
     listener = Listener("127.0.0.1", 0, made.accept, loop=asyncio.get_running_loop())
     await listener.start()
     retrying = asyncio.create_task(made.keep_retrying())

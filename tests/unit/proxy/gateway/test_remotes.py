@@ -5,13 +5,13 @@ from __future__ import annotations
 import random
 from collections import Counter
 
-from etcdkit.embed.discovery.dns import Target
-from etcdkit.proxy.gateway.remotes import Remote, Remotes
+from etcdkit.embed.discovery.dns import SrvTarget
+from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 
 
 def pick(*targets: tuple[str, int, int], times: int, inactive: str = "") -> Counter[str]:
     """Pick from targets given as host, priority and weight; return how often each was picked."""
-    remotes = [Remote(Target(host, 1, priority, weight)) for host, priority, weight in targets]
+    remotes = [GatewayEndpoint(SrvTarget(host, 1, priority, weight)) for host, priority, weight in targets]
     for remote in remotes:
         remote.is_active = remote.target.host not in inactive
     pool = Remotes(remotes, random.Random(1))

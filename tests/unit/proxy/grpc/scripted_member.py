@@ -12,7 +12,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.method import KV_RANGE, LEASE_KEEP_ALIVE_PATH, WATCH_PATH
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.members import MemberLimits, Members
+from etcdkit.proxy.grpc.members import MemberChannels, MemberLimits
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
@@ -111,10 +111,10 @@ async def scripted_member(*, port: int = 0, tls: Credentials | None = None) -> A
 
 
 @asynccontextmanager
-async def open_members(*addresses: str) -> AsyncIterator[tuple[Members, TaskOwner]]:
+async def open_members(*addresses: str) -> AsyncIterator[tuple[MemberChannels, TaskOwner]]:
     failures: list[BaseException] = []
     tasks = TaskOwner(failures.append)
-    members = Members(addresses, limits=LIMITS, tasks=tasks, log=silent_logger())
+    members = MemberChannels(addresses, limits=LIMITS, tasks=tasks, log=silent_logger())
     try:
         async with asyncio.timeout(PATIENCE_SECONDS):
             yield members, tasks

@@ -6,13 +6,13 @@ import asyncio
 
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.keep_alive import KeepAliveCall, KeepAliveProxy
+from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy, ProxiedKeepAlive
 from tests.reference import free_port
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.proxy.grpc.scripted_member import open_members, scripted_member, until
 
 
-def renew(call: KeepAliveCall, lease_id: int) -> None:
+def renew(call: ProxiedKeepAlive, lease_id: int) -> None:
     call.on_message(rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString())
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.proxy.v2.members import Members, read_cluster_file
+from etcdkit.proxy.v2.members import KnownMembers, read_cluster_file
 from etcdkit.transport.peer_http import HttpAnswer
 
 TOLD = [
@@ -32,7 +32,7 @@ class Peers:
 
 
 def find(path: Path, bodies: dict[str, str]) -> list[str]:
-    members = Members(path, ["http://gone:1", "http://odd:1", "http://a:1"], Peers(bodies).ask, silent_logger())
+    members = KnownMembers(path, ["http://gone:1", "http://odd:1", "http://a:1"], Peers(bodies).ask, silent_logger())
     return asyncio.run(members.find_client_urls())
 
 

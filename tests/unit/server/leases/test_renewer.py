@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.api.ops.app import application
-from etcdkit.api.ops.peer_leases import Leases, lease_routes
+from etcdkit.api.ops.peer_leases import LeaderLeases, lease_routes
 from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound, NoLeader, Timeout, TimeoutWaitAppliedIndex
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
@@ -111,7 +111,7 @@ async def open_fixture(directory: Path, timeout_seconds: float = LONG_SECONDS) -
 
 
 @asynccontextmanager
-async def leader(leases: Leases) -> AsyncIterator[str]:
+async def leader(leases: LeaderLeases) -> AsyncIterator[str]:
     """A peer port with the lease routes, and nothing else."""
     loop = asyncio.get_running_loop()
     http = HttpServer(application(lease_routes(leases)), loop=loop)

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.apply.v2_requests import apply_request
-from etcdkit.state.v2store import Event, V2Error
+from etcdkit.state.v2store import V2Error, V2Event
 from etcdkit.state.v2store.requests import RequestV2
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import open_member
@@ -20,7 +20,7 @@ def test_the_mistake_of_a_client_is_a_result(tmp_path: Path) -> None:
             v2store = member.state.v2store
             put, delete = RequestV2("PUT", "/1/a"), RequestV2("DELETE", "/1/b")
 
-            assert isinstance(apply_request(v2store, member.membership, put, mirror=True), Event)
+            assert isinstance(apply_request(v2store, member.membership, put, mirror=True), V2Event)
             assert isinstance(apply_request(v2store, member.membership, delete, mirror=True), V2Error)
 
     run(scenario())

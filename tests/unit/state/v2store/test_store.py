@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from etcdkit.state.v2store import Event, V2Error, V2Store
+from etcdkit.state.v2store import V2Error, V2Event, V2Store
 from etcdkit.state.v2store import errors as codes
 
 SECOND = 1_000_000_000
@@ -20,7 +20,7 @@ def fails(code: int, cause: str, index: int) -> pytest.RaisesExc[V2Error]:
     return pytest.raises(V2Error, check=lambda error: (error.code, error.cause, error.index) == (code, cause, index))
 
 
-def shape(event: Event) -> tuple[str, str, str | None, int, int]:
+def shape(event: V2Event) -> tuple[str, str, str | None, int, int]:
     node = event.node
     return event.action, node.key, node.value, node.modified_index, node.created_index
 
@@ -79,7 +79,7 @@ def test_a_failed_change_leaves_the_index(store: V2Store) -> None:
 
 @pytest.mark.parametrize("path", ["/", "/0", "/1", "//1/", "/x/.."])
 def test_the_roots_are_read_only(store: V2Store, path: str) -> None:
-    changes: list[Callable[[], Event]] = [
+    changes: list[Callable[[], V2Event]] = [
         lambda: store.set(path, "x"),
         lambda: store.create(path, is_dir=True),
         lambda: store.update(path, "x"),

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.state.v2store import V2Store, Watcher
+from etcdkit.state.v2store import V2Store, V2Watcher
 from etcdkit.state.v2store.watchers import EVENTS_WAITING_MAX
 
 
-def watch(store: V2Store, path: str, *, is_recursive: bool = False, is_stream: bool = False, since: int = 0) -> Watcher:
+def watch(
+    store: V2Store, path: str, *, is_recursive: bool = False, is_stream: bool = False, since: int = 0
+) -> V2Watcher:
     return store.watch(path, is_recursive=is_recursive, is_stream=is_stream, since_index=since)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.pb import kv_pb2, rpc_pb2
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, Event, encode_units
+from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, WatchEvent, encode_units
 from etcdkit.state.watch.response import (
     CANCELED,
     CREATED,
@@ -40,7 +40,7 @@ def test_bytes_are_those_of_protobuf(
         + encode_compact_revision(5)
         + encode_reason("why not")
         + FRAGMENT
-        + Event(change).encode()
+        + WatchEvent(change).encode()
     )
     header = rpc_pb2.ResponseHeader(cluster_id=cluster_id, member_id=member_id, revision=revision, raft_term=raft_term)
     event = kv_pb2.Event(type=kv_pb2.Event.DELETE, kv=kv_pb2.KeyValue(key=b"a", mod_revision=9))
@@ -66,13 +66,13 @@ def test_units_hold_whole_revisions() -> None:
     store = FakeStore()
     for _ in range(3):
         store.write({b"a": b"x" * 300_000, b"b": b"x" * 300_000})
-    units = encode_units([Event(change) for change in store.history], 0, store, 1 << 21)
+    units = encode_units([WatchEvent(change) for change in store.history], 0, store, 1 << 21)
     assert [(unit.first_revision, unit.event_count, len(unit.pieces)) for unit in units] == [
         (2, 2, 1),
         (3, 2, 1),
         (4, 2, 1),
     ]
-    fragments = encode_units([Event(change) for change in store.history], FRAGMENTED, store, 500_000)
+    fragments = encode_units([WatchEvent(change) for change in store.history], FRAGMENTED, store, 500_000)
     assert [(unit.first_revision, unit.event_count, len(unit.pieces)) for unit in fragments] == [
         (2, 2, 2),
         (3, 2, 2),
@@ -84,7 +84,7 @@ def test_filtered_events_leave_nothing() -> None:
     store = FakeStore()
     store.put(b"a")
     store.delete(b"a")
-    events = [Event(change) for change in store.history]
+    events = [WatchEvent(change) for change in store.history]
     assert encode_units(events, NO_PUT | NO_DELETE, store, 1 << 21) == []
     assert encode_units(events[:1], NO_PUT, store, 1 << 21) == []
     assert [unit.first_revision for unit in encode_units(events, NO_PUT, store, 1 << 21)] == [3]

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from etcdkit.transport.peer.counters import OBSERVATIONS_MAX, Counters
+from etcdkit.transport.peer.counters import OBSERVATIONS_MAX, PeerCounters
 
 
 def test_observations_are_taken_once_and_the_oldest_go() -> None:
-    counters = Counters()
+    counters = PeerCounters()
     for number in range(OBSERVATIONS_MAX + 3):
         counters.round_trips.add(1, float(number))
 
@@ -16,4 +16,4 @@ def test_observations_are_taken_once_and_the_oldest_go() -> None:
 
 
 def test_a_member_that_nothing_is_known_of_counts_zero() -> None:
-    assert Counters().sent_bytes[5] == 0
+    assert PeerCounters().sent_bytes[5] == 0

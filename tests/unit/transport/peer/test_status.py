@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from etcdkit.base.log import close_logger
-from etcdkit.transport.peer.counters import Counters
+from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.status import PeerStatus
 from tests.log_output import logger_to
 from tests.unit.transport.peer.members import Output, run
@@ -13,7 +13,7 @@ from tests.unit.transport.peer.members import Output, run
 
 def test_changes_are_logged_and_counted_once() -> None:
     async def body() -> None:
-        output, counters = Output(), Counters()
+        output, counters = Output(), PeerCounters()
         log = logger_to(output, "info")
         status = PeerStatus(0xAB, loop=asyncio.get_running_loop(), logger=log, counters=counters)
         status.deactivate("dial", "pipeline", "never reached")

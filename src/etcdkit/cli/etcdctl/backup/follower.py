@@ -34,7 +34,7 @@ RETRY_SECONDS: Final = 1.0
 LOOK_SECONDS: Final = 0.2
 
 
-class Stopped(Exception):
+class FollowerStopped(Exception):
     """A signal came while the follower waited for the cluster."""
 
 
@@ -47,7 +47,7 @@ class Follower:
         self._watcher = watching.watch(watch_request(b"", prefix=True, start_revision=base + 1))
         self.revision = base
         self.lost = ""
-        self.is_waiting = False  # A signal's handler may raise Stopped only then.
+        self.is_waiting = False  # A signal's handler may raise FollowerStopped only then.
         self._times = times
         self._leases: dict[int, int] = {}  # Lease -> granted TTL, or -1
         self._next_note = 0.0

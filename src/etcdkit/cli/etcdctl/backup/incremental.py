@@ -22,13 +22,13 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.backup.continuity import find_break
-from etcdkit.cli.etcdctl.backup.follower import Follower, Stopped
+from etcdkit.cli.etcdctl.backup.follower import Follower, FollowerStopped
 from etcdkit.cli.etcdctl.backup.saver import Saver, check_part
 from etcdkit.cli.etcdctl.backup.times import JOURNAL_NAME, Times
 from etcdkit.cli.etcdctl.exits import ERROR, IO, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, Summary
+from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, ArchiveSummary
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
@@ -49,7 +49,7 @@ class IncrementalSaver:
         self._follower: Follower | None = None
         self._is_stopping = False
         self._pool = ThreadPoolExecutor(1)
-        self._full: Future[Summary] | None = None  # The full archive that is being made.
+        self._full: Future[ArchiveSummary] | None = None  # The full archive that is being made.
 
     def save_once(self) -> None:
         """Save all revisions since the last archive. Raise Exit."""
@@ -73,7 +73,7 @@ class IncrementalSaver:
         while not self._is_stopping:
             try:
                 self._run_step(every)
-            except Stopped:
+            except FollowerStopped:
                 return
             except Exit as failure:
                 self._session.print_error(f"Error: {failure.text}\n")
@@ -142,7 +142,7 @@ class IncrementalSaver:
         if failure is not None:
             raise Exit(ERROR, str(failure))
 
-    def _finish_full(self, full: Future[Summary]) -> None:
+    def _finish_full(self, full: Future[ArchiveSummary]) -> None:
         """Name the full archive that was made meanwhile. A failure does not stop the incremental ones."""
         self._full = None
         try:
@@ -165,7 +165,7 @@ class IncrementalSaver:
         """Let the current archive be finished. A wait for the cluster is interrupted: it may take for ever."""
         self._is_stopping = True
         if self._follower is not None and self._follower.is_waiting:
-            raise Stopped
+            raise FollowerStopped
 
 
 def write_incremental(part: Path, follower: Follower, times: Times, is_over: Callable[[], bool]) -> EtcdError | None:
@@ -175,7 +175,7 @@ def write_incremental(part: Path, follower: Follower, times: Times, is_over: Cal
     def changes() -> Iterator[list[Item]]:
         try:
             yield from follower.changes(is_over)
-        except Stopped:
+        except FollowerStopped:
             return
         except EtcdError as error:
             failures.append(error)

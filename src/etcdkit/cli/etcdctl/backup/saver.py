@@ -19,7 +19,7 @@ from etcdkit.cli.etcdctl.command.endpoint import HEALTH_KEY
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, IO, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, Summary, verify_archive
+from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 
 METRICS_NAME: Final = "etcd_backup.prom"
 FULL_PART: Final = "full"
@@ -57,13 +57,13 @@ class Saver:
             except OSError as error:
                 raise Exit(IO, f"cannot write {self._metrics}: {(error.strerror or '').lower()}") from None
 
-    def download_full(self) -> Summary:
+    def download_full(self) -> ArchiveSummary:
         """Download the database, and check it. May run in another thread than the rest."""
         part = self.folder.part(FULL_PART)
         self._download(part)
         return check_part(part)
 
-    def publish_full(self, summary: Summary) -> Archive:
+    def publish_full(self, summary: ArchiveSummary) -> Archive:
         return self.folder.publish(self.folder.part(FULL_PART), None, summary.revision)
 
     def _download(self, part: Path) -> None:
@@ -87,7 +87,7 @@ class Saver:
         raise failure
 
 
-def check_part(part: Path) -> Summary:
+def check_part(part: Path) -> ArchiveSummary:
     """Read an archive back. If it is damaged, keep it under another name and raise Exit.
 
     The damage may be that of the member's database, and then this copy is better than none.

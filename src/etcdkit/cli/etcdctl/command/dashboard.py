@@ -15,7 +15,7 @@ from typing import Final
 from etcdkit.api.dashboard.app import PREFIX, Dashboard
 from etcdkit.api.dashboard.guard import Guard
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
-from etcdkit.cli.etcdctl.dashboard.http_server import HttpServer
+from etcdkit.cli.etcdctl.dashboard.http_server import DashboardServer
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 
@@ -46,7 +46,7 @@ async def _serve(session: Session, port: int) -> None:
     names: list[str] = []
     dashboard = Dashboard(Guard(secret, lambda host: host in names))
     try:
-        server = HttpServer((ADDRESS, port), dashboard, forwarder, page_session, asyncio.get_running_loop())
+        server = DashboardServer((ADDRESS, port), dashboard, forwarder, page_session, asyncio.get_running_loop())
     except OSError as error:
         raise Exit(ERROR, f"cannot listen on {ADDRESS}:{port}: {error.strerror}") from None
     names += [f"{name}:{server.server_port}" for name in (ADDRESS, "localhost")]

@@ -10,7 +10,7 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.mirror import Mirror
+from etcdkit.cli.etcdctl.mirror import MirrorJob
 from etcdkit.cli.etcdctl.session import Session
 
 # How often the number of copied keys is printed.
@@ -24,7 +24,7 @@ def run(session: Session) -> None:
     new_prefix = choose_prefix(session.flags)
     session.settle()
     destination = session.new_client(session.words, side="dest-")
-    mirror = Mirror(
+    mirror = MirrorJob(
         session.client(),
         destination,
         prefix=prefix,
@@ -48,7 +48,7 @@ def choose_prefix(flags: ParsedFlags) -> bytes:
     return b""
 
 
-def print_counts(mirror: Mirror, seconds: float) -> None:
+def print_counts(mirror: MirrorJob, seconds: float) -> None:
     """Print how many keys were copied, again and again."""
     while True:
         sleep(seconds)

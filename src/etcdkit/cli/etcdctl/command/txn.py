@@ -20,7 +20,7 @@ from etcdkit.cli.etcdctl.command.get import parse_get
 from etcdkit.cli.etcdctl.command.lines import split_line
 from etcdkit.cli.etcdctl.command.put import parse_put
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, INVALID_INPUT, Exit
-from etcdkit.cli.etcdctl.flags import BOOL, Flag, FlagError, FlagSet
+from etcdkit.cli.etcdctl.flags import BOOL, CommandFlag, FlagError, FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import DEL_FLAGS, GET_FLAGS, PUT_FLAGS
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.request import Operation
     from etcdkit.pb import rpc_pb2 as rpc
 
-_HELP: Final = Flag("help", BOOL, "false", "", "h")
+_HELP: Final = CommandFlag("help", BOOL, "false", "", "h")
 _FLAGS: Final = {
     "get": FlagSet([*GET_FLAGS, _HELP]),
     "put": FlagSet([*PUT_FLAGS, _HELP]),

@@ -13,8 +13,8 @@ from collections.abc import AsyncGenerator, Coroutine, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Final, TypeVar
 
-from etcdkit.api.dashboard.app import BODY_BYTES_MAX, Dashboard, Reply, Request
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.app import BODY_BYTES_MAX, Dashboard, DashboardRequest, Reply
+from etcdkit.api.dashboard.calls import ClusterCalls
 
 Value = TypeVar("Value")
 
@@ -22,7 +22,7 @@ Value = TypeVar("Value")
 LOOK_SECONDS: Final = 1.0
 
 
-class HttpServer(ThreadingHTTPServer):
+class DashboardServer(ThreadingHTTPServer):
     """Serves one dashboard. Invariant: `loop` runs in another thread than the requests."""
 
     daemon_threads = True
@@ -31,7 +31,7 @@ class HttpServer(ThreadingHTTPServer):
         self,
         address: tuple[str, int],
         dashboard: Dashboard,
-        calls: Calls,
+        calls: ClusterCalls,
         session: Mapping[str, Any],
         loop: asyncio.AbstractEventLoop,
     ) -> None:
@@ -50,7 +50,7 @@ class HttpServer(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: HttpServer
+    server: DashboardServer
     protocol_version = "HTTP/1.1"
     timeout = 120  # of an idle connection
     server_version = "etcdctl"
@@ -66,7 +66,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _serve(self) -> None:
         headers = {name.lower(): value for name, value in self.headers.items()}
-        request = Request(self.command, self.path.partition("?")[0], headers, b"", is_secure=False)
+        request = DashboardRequest(self.command, self.path.partition("?")[0], headers, b"", is_secure=False)
         reply = self.server.dashboard.refuse(request)
         length = headers.get("content-length", "0")
         is_too_long = not length.isdigit() or int(length) > BODY_BYTES_MAX or "transfer-encoding" in headers
@@ -77,7 +77,7 @@ class _Handler(BaseHTTPRequestHandler):
         request = request._replace(body=self.rfile.read(int(length)))
         self._send(self._wait(self._answer(request)))
 
-    async def _answer(self, request: Request) -> Reply:
+    async def _answer(self, request: DashboardRequest) -> Reply:
         server = self.server
         return await server.dashboard.answer(request, server.calls, may_change=True, session=server.session)
 

@@ -11,11 +11,11 @@ from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure
 from etcdkit.cli.etcdctl2.output import print_error
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.cli.lock_wait import wait_unlocked
 
 
-def run(session: Session) -> None:
+def run(session: V2Session) -> None:
     flags = session.flags
     with_v3 = flags.boolean("with-v3")
     source = Places(flags.string("data-dir"), flags.string("wal-dir"))

@@ -15,16 +15,16 @@ from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NOT_HEALTHY, Failure, end_well_when_interrupted, server_error_line
-from etcdkit.cli.etcdctl2.http import HttpFailed, HttpMessage, Limits, exchange
-from etcdkit.cli.etcdctl2.members import ListedMember, Members
+from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, exchange
+from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_line
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.embed.settings.urls import UrlError, parse_url
 
 PAUSE_SECONDS: Final = 10
 
 
-def run(session: Session) -> None:
+def run(session: V2Session) -> None:
     forever = session.flags.boolean("forever")
     if forever:
         end_well_when_interrupted()
@@ -36,7 +36,7 @@ def run(session: Session) -> None:
     session.print_endpoints(client)
     client.trace = session.trace
     try:
-        members = Members(client).list_all(inf)
+        members = V2MembersClient(client).list_all(inf)
     except ClientError:
         print_line("cluster may be unhealthy: failed to list members")
         raise
@@ -53,7 +53,7 @@ def run(session: Session) -> None:
         time.sleep(PAUSE_SECONDS)
 
 
-def _check(session: Session, member: ListedMember) -> bool:
+def _check(session: V2Session, member: ListedMember) -> bool:
     """Print and return whether a member is healthy, as reported by the first of its URLs that answers."""
     if not member.client_urls:
         print_line(f"member {member.id} is unreachable: no available published client urls")
@@ -61,7 +61,7 @@ def _check(session: Session, member: ListedMember) -> bool:
     for url in member.client_urls:
         try:
             is_healthy = _ask(session, url)
-        except (ClientError, HttpFailed, UrlError) as error:
+        except (ClientError, NoResponse, UrlError) as error:
             print_line(f"failed to check the health of member {member.id} on {url}: {error}")
             continue
         state = "healthy" if is_healthy else "unhealthy"
@@ -71,14 +71,14 @@ def _check(session: Session, member: ListedMember) -> bool:
     return False
 
 
-def _ask(session: Session, url: str) -> bool:
+def _ask(session: V2Session, url: str) -> bool:
     until = session.until()
     limits = Limits(head=until, whole=until, dial=until)
     parsed = parse_url(url)
     try:
         answer = exchange(parsed, HttpMessage("GET", f"{parsed.path}/health"), limits=limits, tls=session.tls)
-    except HttpFailed as error:
-        raise HttpFailed(f"Get {quote_text(f'{url}/health')}: {error}") from None
+    except NoResponse as error:
+        raise NoResponse(f"Get {quote_text(f'{url}/health')}: {error}") from None
     except TimeoutError:
-        raise HttpFailed(f"Get {quote_text(f'{url}/health')}: context deadline exceeded") from None
+        raise NoResponse(f"Get {quote_text(f'{url}/health')}: context deadline exceeded") from None
     return read_record(answer).get("health") in ("true", True)

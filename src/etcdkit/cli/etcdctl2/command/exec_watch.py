@@ -18,18 +18,18 @@ import sys
 
 from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line
-from etcdkit.cli.etcdctl2.keys import KeyEvent, Keys, Watcher
+from etcdkit.cli.etcdctl2.keys import EventPoller, KeyEvent, Keys
 from etcdkit.cli.etcdctl2.output import print_error
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 
 
-def run(session: Session) -> None:
+def run(session: V2Session) -> None:
     keys = Keys(session.client())
     if len(session.words) < 2:
         raise error_line(BAD_ARGS, "key and command to exec required")
     key, command = _split(session.words, session.flags.dash_index)
     recursive = session.flags.boolean("recursive")
-    watcher = Watcher(keys, key, after_index=session.index("after-index"), recursive=recursive)
+    watcher = EventPoller(keys, key, after_index=session.index("after-index"), recursive=recursive)
     end_well_when_interrupted()
     while True:
         event = watcher.wait_next()

@@ -9,10 +9,10 @@ from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, error_line
 from etcdkit.cli.etcdctl2.keys import KeyEvent, KeyNode, Keys
 from etcdkit.cli.etcdctl2.output import print_line
 from etcdkit.cli.etcdctl2.printing import print_event
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 
 
-def run_get(session: Session) -> None:
+def run_get(session: V2Session) -> None:
     keys, key, flags = Keys(session.client()), key_of(session), session.flags
     event = keys.get(key, session.until(), is_sorted=flags.boolean("sort"), quorum=flags.boolean("quorum"))
     if event.node.is_dir:
@@ -20,7 +20,7 @@ def run_get(session: Session) -> None:
     print_event(event, session.format)
 
 
-def run_ls(session: Session) -> None:
+def run_ls(session: V2Session) -> None:
     keys, flags = Keys(session.client()), session.flags
     event = keys.get(
         session.words[0] if session.words else "/",
@@ -43,21 +43,21 @@ def _print_names(node: KeyNode, slash: str) -> None:
         _print_names(child, slash)
 
 
-def run_set(session: Session) -> None:
+def run_set(session: V2Session) -> None:
     prev_value, prev_index = session.flags.string("swap-with-value"), session.index("swap-with-index")
     _write_value(session, prev_value=prev_value, prev_index=prev_index)
 
 
-def run_update(session: Session) -> None:
+def run_update(session: V2Session) -> None:
     _write_value(session, prev_exist="true")
 
 
-def run_mk(session: Session) -> None:
+def run_mk(session: V2Session) -> None:
     _write_value(session, prev_exist="false", in_order=session.flags.boolean("in-order"))
 
 
 def _write_value(
-    session: Session, *, prev_exist: str = "", prev_value: str = "", prev_index: int = 0, in_order: bool = False
+    session: V2Session, *, prev_exist: str = "", prev_value: str = "", prev_index: int = 0, in_order: bool = False
 ) -> None:
     keys, key, value = Keys(session.client()), key_of(session), _value_of(session)
     until, ttl = session.until(), session.flags.integer("ttl")
@@ -70,26 +70,26 @@ def _write_value(
     print_event(event, session.format)
 
 
-def run_mkdir(session: Session) -> None:
+def run_mkdir(session: V2Session) -> None:
     _write_directory(session, prev_exist="false")
 
 
-def run_setdir(session: Session) -> None:
+def run_setdir(session: V2Session) -> None:
     _write_directory(session, prev_exist="")
 
 
-def run_updatedir(session: Session) -> None:
+def run_updatedir(session: V2Session) -> None:
     _write_directory(session, prev_exist="true")
 
 
-def _write_directory(session: Session, prev_exist: str) -> None:
+def _write_directory(session: V2Session, prev_exist: str) -> None:
     keys, key, ttl = Keys(session.client()), key_of(session), session.flags.integer("ttl")
     event = keys.put(key, session.until(), value=None, ttl=ttl, prev_exist=prev_exist)
     if session.format != "simple":
         print_event(event, session.format)
 
 
-def run_rm(session: Session) -> None:
+def run_rm(session: V2Session) -> None:
     keys, key, flags = Keys(session.client()), key_of(session), session.flags
     event = keys.delete(
         key,
@@ -102,24 +102,24 @@ def run_rm(session: Session) -> None:
     _print_removed(session, event)
 
 
-def run_rmdir(session: Session) -> None:
+def run_rmdir(session: V2Session) -> None:
     keys, key = Keys(session.client()), key_of(session)
     _print_removed(session, keys.delete(key, session.until(), is_dir=True))
 
 
-def _print_removed(session: Session, event: KeyEvent) -> None:
+def _print_removed(session: V2Session, event: KeyEvent) -> None:
     if not event.node.is_dir or session.format != "simple":
         print_event(event, session.format)
 
 
-def key_of(session: Session) -> str:
+def key_of(session: V2Session) -> str:
     """Return the first argument. Raise Failure if there is none."""
     if not session.words:
         raise error_line(BAD_ARGS, "key required")
     return session.words[0]
 
 
-def _value_of(session: Session) -> str:
+def _value_of(session: V2Session) -> str:
     """Return the second argument, or else all of standard input."""
     if len(session.words) > 1:
         return session.words[1]

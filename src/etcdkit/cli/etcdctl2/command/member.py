@@ -5,14 +5,14 @@ from __future__ import annotations
 from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, plain_line
-from etcdkit.cli.etcdctl2.members import ListedMember, Members
+from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_error, print_line
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 
 
-def run_list(session: Session) -> None:
+def run_list(session: V2Session) -> None:
     session.check_no_words()
-    members = Members(session.client())
+    members = V2MembersClient(session.client())
     until = session.until()
     found = members.list_all(until)
     try:
@@ -31,9 +31,9 @@ def _describe(member: ListedMember, *, is_leader: bool) -> str:
     return f"{member.id}: name={member.name} peerURLs={peers} clientURLs={clients} isLeader={leads}"
 
 
-def run_add(session: Session) -> None:
+def run_add(session: V2Session) -> None:
     name, peer_url = session.get_words(2, "Provide a name and a single member peerURL")
-    members = Members(session.client())
+    members = V2MembersClient(session.client())
     until = session.until()
     added = members.add(peer_url, until)
     print_line(f"Added member named {name} with ID {added.id} to cluster")
@@ -47,9 +47,9 @@ def run_add(session: Session) -> None:
     print_line('ETCD_INITIAL_CLUSTER_STATE="existing"')
 
 
-def run_remove(session: Session) -> None:
+def run_remove(session: V2Session) -> None:
     [member_id] = session.get_words(1, "Provide a single member ID")
-    members = Members(session.client())
+    members = V2MembersClient(session.client())
     until = session.until()
     try:
         found = members.list_all(until)
@@ -76,9 +76,9 @@ def _explain_id(member: ListedMember) -> None:
     )
 
 
-def run_update(session: Session) -> None:
+def run_update(session: V2Session) -> None:
     member_id, peer_urls = session.get_words(
         2, "Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)"
     )
-    Members(session.client()).update(member_id, peer_urls.split(","), session.until())
+    V2MembersClient(session.client()).update(member_id, peer_urls.split(","), session.until())
     print_line(f"Updated member with ID {member_id} in cluster")

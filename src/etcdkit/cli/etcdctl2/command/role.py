@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl2.auth import Auth
+from etcdkit.cli.etcdctl2.auth import V2AuthClient
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.command.auth import open_auth
 from etcdkit.cli.etcdctl2.exits import plain_line
 from etcdkit.cli.etcdctl2.keys import clean_path
 from etcdkit.cli.etcdctl2.output import print_line, write
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 
 
-def run_list(session: Session) -> None:
+def run_list(session: V2Session) -> None:
     session.check_no_words()
     for name in open_auth(session).list_roles(session.until()):
         print_line(name)
 
 
-def run_add(session: Session) -> None:
+def run_add(session: V2Session) -> None:
     auth, name = _open(session)
     until = session.until()
     if _exists(auth, name, until):
@@ -26,7 +26,7 @@ def run_add(session: Session) -> None:
     print_line(f"Role {name} created")
 
 
-def _exists(auth: Auth, name: str, until: float) -> bool:
+def _exists(auth: V2AuthClient, name: str, until: float) -> bool:
     try:
         auth.get_role(name, until)
         return True
@@ -34,13 +34,13 @@ def _exists(auth: Auth, name: str, until: float) -> bool:
         return False
 
 
-def run_remove(session: Session) -> None:
+def run_remove(session: V2Session) -> None:
     auth, name = _open(session)
     auth.remove_role(name, session.until())
     print_line(f"Role {name} removed")
 
 
-def run_get(session: Session) -> None:
+def run_get(session: V2Session) -> None:
     auth, name = _open(session)
     role = auth.get_role(name, session.until())
     print_line(f"Role: {role.name}")
@@ -50,15 +50,15 @@ def run_get(session: Session) -> None:
             print_line(f"\t{path}")
 
 
-def run_grant(session: Session) -> None:
+def run_grant(session: V2Session) -> None:
     _change(session, "grant")
 
 
-def run_revoke(session: Session) -> None:
+def run_revoke(session: V2Session) -> None:
     _change(session, "revoke")
 
 
-def _change(session: Session, change: str) -> None:
+def _change(session: V2Session, change: str) -> None:
     path, kind = _read_permission(session)
     auth, name = _open(session)
     until = session.until()
@@ -71,7 +71,7 @@ def _change(session: Session, change: str) -> None:
     print_line(f"Role {name} updated")
 
 
-def _read_permission(session: Session) -> tuple[str, str]:
+def _read_permission(session: V2Session) -> tuple[str, str]:
     """Return the path, and the permission: `read`, `write` or `readwrite`. Raise Failure."""
     path = session.flags.string("path")
     if not path:
@@ -84,7 +84,7 @@ def _read_permission(session: Session) -> tuple[str, str]:
     return path, kinds[0]
 
 
-def _open(session: Session) -> tuple[Auth, str]:
+def _open(session: V2Session) -> tuple[V2AuthClient, str]:
     """Return the roles, and the only argument. Raise Failure."""
     [name] = session.get_words(1, "Please provide a role name")
     return open_auth(session), name

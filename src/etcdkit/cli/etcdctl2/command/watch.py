@@ -6,16 +6,16 @@ import sys
 
 from etcdkit.cli.etcdctl2.command.keys import key_of
 from etcdkit.cli.etcdctl2.exits import end_well_when_interrupted
-from etcdkit.cli.etcdctl2.keys import Keys, Watcher
+from etcdkit.cli.etcdctl2.keys import EventPoller, Keys
 from etcdkit.cli.etcdctl2.output import print_line
 from etcdkit.cli.etcdctl2.printing import print_event
-from etcdkit.cli.etcdctl2.session import Session
+from etcdkit.cli.etcdctl2.session import V2Session
 
 
-def run(session: Session) -> None:
+def run(session: V2Session) -> None:
     keys, key, flags = Keys(session.client()), key_of(session), session.flags
     recursive, forever = flags.boolean("recursive"), flags.boolean("forever")
-    watcher = Watcher(keys, key, after_index=session.index("after-index"), recursive=recursive)
+    watcher = EventPoller(keys, key, after_index=session.index("after-index"), recursive=recursive)
     end_well_when_interrupted()
     while True:
         event = watcher.wait_next()

@@ -24,7 +24,7 @@ class NoSuchRevision(Exception):
     """The archive does not have the revision; `str()` says which ones it has."""
 
 
-class Entry(NamedTuple):
+class ArchivedKey(NamedTuple):
     """A key as it was at a revision."""
 
     mod_revision: int
@@ -43,9 +43,9 @@ class Contents:
         if revision:
             self._check_revision()
 
-    def entries(self, prefix: bytes = b"") -> dict[bytes, Entry]:
+    def entries(self, prefix: bytes = b"") -> dict[bytes, ArchivedKey]:
         """Return all keys that begin with `prefix`, sorted."""
-        found: dict[bytes, Entry] = {}
+        found: dict[bytes, ArchivedKey] = {}
         for is_deletion, kv in self._changes():
             if not kv.key.startswith(prefix):
                 continue
@@ -53,7 +53,7 @@ class Contents:
                 found.pop(kv.key, None)
             else:
                 digest = blake2b(kv.value, digest_size=DIGEST_BYTES).digest()
-                found[kv.key] = Entry(kv.mod_revision, kv.version, kv.lease, len(kv.value), digest)
+                found[kv.key] = ArchivedKey(kv.mod_revision, kv.version, kv.lease, len(kv.value), digest)
         return dict(sorted(found.items()))
 
     def values(self, keys: Container[bytes]) -> dict[bytes, bytes]:

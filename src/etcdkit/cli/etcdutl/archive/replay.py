@@ -27,7 +27,7 @@ _LEASE: Final = buckets.NAMES[buckets.LEASE]
 assert _KEY < _LEASE, "leases are known once the keys were read"
 
 
-class Replay:
+class ArchiveReplay:
     """A source for `rewrite_bolt`, which reads the buckets once, in the order of their names."""
 
     def __init__(self, base: BoltReader, archives: Sequence[Archive], revision: int) -> None:

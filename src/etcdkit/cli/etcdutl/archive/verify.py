@@ -6,7 +6,7 @@
     records     leases, users, roles and members can be decoded, and are those that their keys say
 
 A running member notices such damage late or never, so a copy with the right hash may still be the copy of a damaged
-database. An error ends the check; `Summary.notes` has what etcd tolerates.
+database. An error ends the check; `ArchiveSummary.notes` has what etcd tolerates.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class ArchiveDamaged(Exception):
 
 
 @dataclass
-class Summary:
+class ArchiveSummary:
     """What is in an archive that passed the check."""
 
     bytes_total: int = 0
@@ -51,9 +51,9 @@ class Summary:
     notes: list[str] = field(default_factory=list)
 
 
-def verify_archive(path: Path, *, check_hash: bool = True) -> Summary:
+def verify_archive(path: Path, *, check_hash: bool = True) -> ArchiveSummary:
     """Read the whole archive. Raise ArchiveDamaged."""
-    summary = Summary()
+    summary = ArchiveSummary()
     try:
         check_digest(path, check_hash=check_hash)
         summary.bytes_total = os.path.getsize(path)
@@ -66,7 +66,7 @@ def verify_archive(path: Path, *, check_hash: bool = True) -> Summary:
     return summary
 
 
-def _verify_buckets(reader: BoltReader, summary: Summary) -> None:
+def _verify_buckets(reader: BoltReader, summary: ArchiveSummary) -> None:
     names = reader.bucket_names()
     if buckets.NAMES[buckets.KEY] not in names:
         raise ArchiveDamaged("it has no bucket `key`: it is a bbolt file, but not one of etcd")
@@ -90,7 +90,7 @@ def _verify_buckets(reader: BoltReader, summary: Summary) -> None:
         summary.revision = max(summary.revision, int.from_bytes(items[-1][1], "big"))
 
 
-def _verify_revisions(reader: BoltReader, summary: Summary) -> dict[bytes, int]:
+def _verify_revisions(reader: BoltReader, summary: ArchiveSummary) -> dict[bytes, int]:
     """Check the history of all keys; return key -> lease for those that have one now."""
     live: dict[bytes, tuple[int, int]] = {}  # key -> (create revision, version)
     leased: dict[bytes, int] = {}
@@ -147,7 +147,7 @@ def _verify_leases(reader: BoltReader) -> set[int]:
     return leases
 
 
-def _verify_auth(reader: BoltReader, summary: Summary) -> None:
+def _verify_auth(reader: BoltReader, summary: ArchiveSummary) -> None:
     try:
         roles = {key: auth_pb2.Role.FromString(value) for key, value in _items(reader, buckets.AUTH_ROLES)}
         users = {key: auth_pb2.User.FromString(value) for key, value in _items(reader, buckets.AUTH_USERS)}
@@ -170,7 +170,7 @@ def _verify_auth(reader: BoltReader, summary: Summary) -> None:
     summary.users, summary.roles = len(users), len(roles)
 
 
-def _verify_members(reader: BoltReader, summary: Summary) -> None:
+def _verify_members(reader: BoltReader, summary: ArchiveSummary) -> None:
     for key, value in _items(reader, buckets.MEMBERS):
         try:
             is_sound = json.loads(value)["id"] == records.decode_member_id(key)

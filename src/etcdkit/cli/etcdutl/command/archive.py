@@ -17,11 +17,11 @@ from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import human_bytes
 from etcdkit.cli.etcdutl.archive.contents import Contents, NoSuchRevision
 from etcdkit.cli.etcdutl.archive.kubernetes import readable_value
-from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, Summary, verify_archive
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
 
-def run_verify(session: Session) -> None:
+def run_verify(session: OfflineSession) -> None:
     """Check all files, even if one is damaged."""
     if not session.words:
         raise Exit(BAD_ARGS, "snapshot verify requires at least one argument")
@@ -39,7 +39,7 @@ def run_verify(session: Session) -> None:
         raise Exit(ERROR, f"{failures} of {len(session.words)} files are damaged")
 
 
-def _describe(name: str, summary: Summary) -> str:
+def _describe(name: str, summary: ArchiveSummary) -> str:
     return "\n".join(
         [
             f"{name} is sound: {human_bytes(summary.bytes_total)}, revision {summary.revision}, "
@@ -51,7 +51,7 @@ def _describe(name: str, summary: Summary) -> str:
     )
 
 
-def run_list(session: Session) -> None:
+def run_list(session: OfflineSession) -> None:
     if not 1 <= len(session.words) <= 2:
         raise Exit(BAD_ARGS, "snapshot ls requires a file and, optionally, a prefix")
     _check_format(session, "simple")
@@ -64,7 +64,7 @@ def run_list(session: Session) -> None:
         sys.stdout.buffer.write(facts.encode() + key + b"\n")
 
 
-def run_get(session: Session) -> None:
+def run_get(session: OfflineSession) -> None:
     if len(session.words) != 2:
         raise Exit(BAD_ARGS, "snapshot get requires a file and a key")
     _check_format(session, "simple")
@@ -79,7 +79,7 @@ def run_get(session: Session) -> None:
         sys.stdout.buffer.write(readable_value(values[key]) + b"\n")
 
 
-def run_diff(session: Session) -> None:
+def run_diff(session: OfflineSession) -> None:
     if not 2 <= len(session.words) <= 3:
         raise Exit(BAD_ARGS, "snapshot diff requires two files and, optionally, a prefix")
     _check_format(session, "simple")
@@ -108,7 +108,7 @@ def _compare(old: bytes, new: bytes) -> Iterator[str]:
     return islice(unified_diff(before, after, lineterm="", n=1), 2, None)
 
 
-def _check_format(session: Session, *allowed: str) -> str:
+def _check_format(session: OfflineSession, *allowed: str) -> str:
     name = session.flags.string("write-out")
     if name not in allowed:
         raise Exit(BAD_FEATURE, f"{name} not supported as output format")

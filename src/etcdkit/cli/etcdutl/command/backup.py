@@ -20,7 +20,7 @@ from etcdkit.cli.etcdctl.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl.zap import console_line
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.server.repair.data_dir import DataDir
 
 # The lines of the source at which etcd writes these messages.
@@ -32,7 +32,7 @@ CALLERS: Final = {
 }
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     flags = session.flags
     wal_dir = flags.string("wal-dir")
     source = Places(flags.string("data-dir"), wal_dir)

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdutl.session import Session
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.v2_content import V2Content, find_v2_content
 
 
-def run_v2store(session: Session) -> None:
+def run_v2store(session: OfflineSession) -> None:
     wal_dir = session.flags.string("wal-dir")
     data_dir = DataDir(Path(session.flags.string("data-dir")), Path(wal_dir) if wal_dir else None)
     try:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdkit.cli.completion_scripts import script_for
-from etcdkit.cli.etcdutl.session import Session
+from etcdkit.cli.etcdutl.session import OfflineSession
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     print(script_for("etcdutl", session.words), end="")

@@ -15,7 +15,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import human_bytes
 from etcdkit.cli.etcdctl.zap import console_line
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.lock_wait import wait_unlocked
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
@@ -28,7 +28,7 @@ WAITING: Final = (
 )
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     defragment(session.flags.string("data-dir"))
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdutl.session import Session
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.storage.rescue_command import rescue_command
@@ -18,7 +18,7 @@ Start etcd 3.5 with --data-dir={target}, and with the same other flags. It is th
 """
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "export-data-dir requires exactly one argument, the directory to make")
     source, target = session.flags.string("data-dir"), session.words[0]

@@ -15,7 +15,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.exits import BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.printer.choice import FORMATS
 from etcdkit.cli.etcdutl.database_file import check_exists
-from etcdkit.cli.etcdutl.session import Session
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.offline_hash import hash_records
@@ -25,7 +25,7 @@ from etcdkit.storage.schema import buckets
 HEADER: Final = ("hash", "hash revision", "compact revision")
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     format_ = session.flags.string("write-out")
     if format_ not in FORMATS:
         raise Exit(BAD_FEATURE, "unsupported output format")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from etcdkit.cli.etcdctl.tree import UnknownCommand, find
 from etcdkit.cli.etcdutl.help import usage_text
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, ROOT_FLAGS
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     try:
         path = find(ROOT, ROOT_FLAGS, session.words).path
     except UnknownCommand:

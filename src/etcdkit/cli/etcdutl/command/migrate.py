@@ -13,7 +13,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import GoError, parse_int, quote_text
 from etcdkit.cli.etcdctl.zap import console_line
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
 
@@ -29,7 +29,7 @@ CALLERS: Final = {
 }
 
 
-def run(session: Session) -> None:
+def run(session: OfflineSession) -> None:
     flags = session.flags
     target = parse_version(flags.string("target-version"))
     data_dir = DataDir(Path(flags.string("data-dir")))

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdutl.session import Session, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.printer.base import Printer
 
 
-def run_save(session: Session) -> None:
+def run_save(session: OfflineSession) -> None:
     data_dir, wal_dir = session.flags.string("data-dir"), session.flags.string("wal-dir")
     if not data_dir:
         print_error('Command "save" is deprecated, Use `etcdctl snapshot save` to download snapshot\n')
@@ -26,12 +26,12 @@ def run_save(session: Session) -> None:
     save(DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None), Path(session.words[0]))
 
 
-def run_status(session: Session) -> None:
+def run_status(session: OfflineSession) -> None:
     check_status_words(session.words)
     print_status(session.words[0], session.printer())
 
 
-def run_restore(session: Session) -> None:
+def run_restore(session: OfflineSession) -> None:
     from etcdkit.cli.etcdutl import point_in_time
 
     if len(session.words) != 1 or not point_in_time.is_wanted(session.flags):

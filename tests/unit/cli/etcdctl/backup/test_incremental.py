@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.backup.follower import Follower, Stopped
+from etcdkit.cli.etcdctl.backup.follower import Follower, FollowerStopped
 from etcdkit.cli.etcdctl.backup.incremental import write_incremental
 from etcdkit.cli.etcdctl.backup.times import Times
 from etcdkit.cli.etcdutl.archive.verify import verify_archive
@@ -15,7 +15,7 @@ from tests.unit.cli.etcdctl.backup.fake_client import fake_client, put
 
 def test_what_came_before_a_failure_is_saved(tmp_path: Path) -> None:
     error = EtcdError("gone")
-    for number, failure in enumerate((error, Stopped())):
+    for number, failure in enumerate((error, FollowerStopped())):
         client = fake_client([rpc.WatchResponse(events=[put(b"a", 5), put(b"b", 6)]), failure], revision=5)
         part = tmp_path / str(number)
 

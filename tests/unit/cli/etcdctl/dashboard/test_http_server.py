@@ -11,10 +11,10 @@ import pytest
 
 from etcdkit.api.dashboard import app
 from etcdkit.api.dashboard.app import Dashboard
-from etcdkit.api.dashboard.calls import Calls
+from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.guard import HEADER, Guard
-from etcdkit.cli.etcdctl.dashboard.http_server import HttpServer
+from etcdkit.cli.etcdctl.dashboard.http_server import DashboardServer
 from tests.patience import PATIENCE_SECONDS
 
 
@@ -24,7 +24,7 @@ def serve(scenario: Callable[[http.client.HTTPConnection], None]) -> None:
     async def running() -> None:
         calls: Any = None
         dashboard = Dashboard(Guard("1", lambda host: True))
-        with HttpServer(("127.0.0.1", 0), dashboard, calls, {"user": "x"}, asyncio.get_running_loop()) as server:
+        with DashboardServer(("127.0.0.1", 0), dashboard, calls, {"user": "x"}, asyncio.get_running_loop()) as server:
             server.start()
             connection = http.client.HTTPConnection("127.0.0.1", server.server_port, timeout=PATIENCE_SECONDS)
             await asyncio.to_thread(scenario, connection)
@@ -54,7 +54,7 @@ def test_requests_on_one_connection() -> None:
 def test_a_stream_ends_when_the_browser_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
     ended = asyncio.Event()
 
-    async def endless(calls: Calls, fields: Fields) -> AsyncGenerator[bytes, None]:
+    async def endless(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[bytes, None]:
         try:
             yield b"first"
             yield b"second"
@@ -77,11 +77,11 @@ def test_a_stream_ends_when_the_browser_leaves(monkeypatch: pytest.MonkeyPatch) 
         connection.close()
         asyncio.run_coroutine_threadsafe(wait_ended(), loops[0]).result(PATIENCE_SECONDS)
 
-    original = HttpServer.start
+    original = DashboardServer.start
 
-    def start(server: HttpServer) -> None:
+    def start(server: DashboardServer) -> None:
         loops.append(server.loop)
         original(server)
 
-    monkeypatch.setattr(HttpServer, "start", start)
+    monkeypatch.setattr(DashboardServer, "start", start)
     serve(scenario)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.replay import ENDED_LEASE_SECONDS, Replay
+from etcdkit.cli.etcdutl.archive.replay import ENDED_LEASE_SECONDS, ArchiveReplay
 from etcdkit.pb import lease_pb2
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.schema.revisions import encode_revision
@@ -27,7 +27,7 @@ def replay(folder: Path, revision: int) -> dict[bytes, list[Item]]:
         Archive(3, 5, 7, write_archive(folder / "3", THIRD, {b"times": []})),
     ]
     with BoltReader(archives[0].path) as base:
-        source = Replay(base, archives, revision)
+        source = ArchiveReplay(base, archives, revision)
         return {name: [item for items in source.iterate(name) for item in items] for name in source.bucket_names()}
 
 
@@ -50,4 +50,4 @@ def test_a_revision_may_be_spread_over_pages(tmp_path: Path) -> None:
     full = Archive(1, None, 1, write_archive(tmp_path / "1", []))
     increment = Archive(2, 1, 2, write_archive(tmp_path / "2", many))
     with BoltReader(full.path) as base:
-        assert [item for items in Replay(base, [full, increment], 2).iterate(b"key") for item in items] == many
+        assert [item for items in ArchiveReplay(base, [full, increment], 2).iterate(b"key") for item in items] == many
