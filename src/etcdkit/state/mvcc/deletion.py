@@ -7,6 +7,7 @@ Rules
   * Meanwhile `Store.is_deleting` is set: reads search the histories for the current revision, and so skip the
     tombstones. No other write may run. Compaction may, because it leaves alone what is newer than its revision.
   * The backend gets nothing before the last slice: commits, exports and hashes go on, and a crash leaves nothing.
+  * Permissions for a lease may already be checked against fewer keys: the deletion is committed by then.
   * A deletion that has begun must be finished, unless the whole store is restored.
 """
 

@@ -24,7 +24,7 @@ from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.key_value import join_kvs, without_value
 from etcdkit.state.mvcc.range_query import encode_tail
-from etcdkit.state.mvcc.reads import begin, bound_of, count_steps, end_of, find_one, read_records
+from etcdkit.state.mvcc.reads import begin, count_steps, read_records, walk_records
 
 if TYPE_CHECKING:
     from etcdkit.state.mvcc.store import Store
@@ -61,7 +61,7 @@ def _kv_steps(
     limit = max(request.limit, 0)
     sent = 0
     chunk = b""  # kept until another one follows: the last chunk is returned, not yielded
-    for found in _find_records(store, request, revision):
+    for found in walk_records(store, request.key, request.range_end, revision, STEP_KEYS):
         if not found:
             yield None
         at = 0
@@ -77,18 +77,6 @@ def _kv_steps(
             at += taken
             sent += taken
     return chunk, sent, False
-
-
-def _find_records(store: Store, request: RangeRequest, revision: int) -> Generator[list[bytes], None, None]:
-    """Yield the records in force, for the keys of one step at a time; the list may be empty."""
-    if not request.range_end:
-        record = find_one(store, request.key, revision)
-        if record is not None:
-            yield [record]
-        return
-    for keys in store.index.walk(request.key, end_of(request.range_end), STEP_KEYS):
-        store.check_not_compacted(revision)
-        yield store.index.find_records(keys, bound_of(store, revision))
 
 
 def _read_chunk(store: Store, records: list[bytes], *, keys_only: bool) -> tuple[bytes, int]:

@@ -128,6 +128,21 @@ def find_one(store: Store, key: bytes, revision: int) -> bytes | None:
     return store.index.get(key) if bound is None else store.index.get_before(key, bound)
 
 
+def walk_records(
+    store: Store, key: bytes, range_end: bytes, revision: int, step: int
+) -> Generator[list[bytes], None, None]:
+    """Yield the records in force at `revision`, of `step` keys at a time; a list may be empty. Raise Compacted."""
+    if not range_end:
+        store.check_not_compacted(revision)
+        record = find_one(store, key, revision)
+        yield [] if record is None else [record]
+        return
+    for keys in store.index.walk(key, end_of(range_end), step):
+        store.check_not_compacted(revision)
+        yield store.index.find_records(keys, bound_of(store, revision))
+    store.check_not_compacted(revision)  # the walk also ends if compaction has removed all remaining keys
+
+
 def count_steps(store: Store, request: RangeRequest, revision: int, step: int) -> Generator[None, None, int]:
     """Count a range's keys, without a walk if that is possible."""
     if not request.range_end:
@@ -137,9 +152,8 @@ def count_steps(store: Store, request: RangeRequest, revision: int, step: int) -
     if known is not None:
         return known
     count = 0
-    for keys in store.index.walk(start, end, step):
-        store.check_not_compacted(revision)
-        count += len(store.index.find_records(keys, bound_of(store, revision)))
+    for found in walk_records(store, start, request.range_end, revision, step):
+        count += len(found)
         yield
     return count
 
@@ -161,9 +175,7 @@ def _find_records(
     start, end = request.key, end_of(request.range_end)
     records: list[bytes] = []
     count = 0
-    for keys in store.index.walk(start, end, min(limit or step, step)):
-        store.check_not_compacted(revision)
-        found = store.index.find_records(keys, bound_of(store, revision))
+    for found in walk_records(store, start, request.range_end, revision, min(limit or step, step)):
         count += len(found)
         if not limit or len(records) < limit:
             records += found

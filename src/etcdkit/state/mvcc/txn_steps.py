@@ -26,7 +26,13 @@ from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, Answer
 from etcdkit.state.mvcc.compare import holds_for
 from etcdkit.state.mvcc.draft import Draft
 from etcdkit.state.mvcc.range_query import SLICE_BYTES
-from etcdkit.state.mvcc.reads import bound_of, count_seen, end_of, find_one, range_if_small, range_steps, read_records
+from etcdkit.state.mvcc.reads import (
+    count_seen,
+    range_if_small,
+    range_steps,
+    read_records,
+    walk_records,
+)
 from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, PUT, RANGE, TXN, Op, TxnPlan, read_all
 
 if TYPE_CHECKING:
@@ -96,9 +102,10 @@ class _Reading:
     def _holds(self, compare: Compare) -> Generator[None, None, bool]:
         """Compare with the stored KeyValues: they have every target, at any revision."""
         store, is_empty = self._store, True
-        for records in self._find_records(compare.key, compare.range_end):
+        for records in walk_records(store, compare.key, compare.range_end, self.revision, self._slice_kvs):
             done = 0
             while done < len(records):
+                store.check_not_compacted(self.revision)
                 stored = read_records(store, records[done:])
                 if not all([holds_for(compare, KeyValue.FromString(kv)) for kv in stored]):
                     return False
@@ -109,17 +116,6 @@ class _Reading:
             if self._is_slice_full(1):
                 yield
         return not is_empty or holds_for(compare, None)
-
-    def _find_records(self, key: bytes, range_end: bytes) -> Generator[list[bytes], None, None]:
-        store, revision = self._store, self.revision
-        if not range_end:
-            store.check_not_compacted(revision)
-            record = find_one(store, key, revision)
-            yield [] if record is None else [record]
-            return
-        for keys in store.index.walk(key, end_of(range_end), self._slice_kvs):
-            store.check_not_compacted(revision)
-            yield store.index.find_records(keys, bound_of(store, revision))
 
     # -- operations
 

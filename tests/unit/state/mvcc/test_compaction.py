@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.mvcc import compaction
 from etcdkit.storage.schema.buckets import KEY, META
@@ -113,18 +111,17 @@ def test_a_key_with_a_long_history_takes_many_steps(tmp_path: Path) -> None:
         assert read(store, b"a", revision=50) == [(b"a", b"")]
 
 
-def test_records_are_deleted_in_the_order_in_which_they_were_written(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(compaction, "GROUP_REVISIONS", 1)
-    keys = [b"%03d" % (number * 37 % 100) for number in range(100)]
+def test_records_are_deleted_in_the_order_in_which_they_were_written(tmp_path: Path) -> None:
+    group = compaction.GROUP_REVISIONS
+    keys = [b"%03d" % (number * 37 % (4 * group)) for number in range(4 * group)]
     with open_store(tmp_path) as store:
+        store.current_revision = group - 1  # the first put begins a group
         for key in keys * 2:
             store.put(key, b"")
-        store.compact(201)
+        store.compact(store.current_revision)
         left = []
-        while not store.compact_step(30):
+        while not store.compact_step(group):
             if not store.compaction.is_walking:
                 left.append(store.backend.scan(KEY, b"", None)[0][0])
 
-        assert left == [encode_revision(main, 0) for main in (2, 32, 62, 92)]
+        assert left == [encode_revision(number * group, 0) for number in (1, 2, 3, 4)]
