@@ -59,6 +59,7 @@ from etcdkit.server.snapshot.snapshots import Snapshots
 from etcdkit.server.state import build_state
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.server.upkeep.upkeep import Upkeep
+from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.lease.clock import LeaseClock
 from etcdkit.state.members.change import REMOVED
 from etcdkit.state.watch.watchable_store import WatchableStore
@@ -100,9 +101,9 @@ class Server:
         self._leaderless_since: float | None = None
         self.leader_changes_seen = 0
         self.fatal: asyncio.Future[BaseException] = environment.loop.create_future()
-        self._lease_clock = LeaseClock(environment.loop.time)
+        self._lease_clock = LeaseClock(environment.loop.time, lambda: self.state.applier.unfinished_index)
         waiting: dict[int, int] = {}  # the call ids of waiting requests, by request id
-        self.state = build_state(
+        self.state: StateMachine = build_state(
             environment,
             settings,
             recovered,

@@ -133,6 +133,11 @@ class Applier:
         """Term of the last entry that was given to apply."""
         return self._term
 
+    @property
+    def unfinished_index(self) -> int:
+        """Index of the entry that needs more calls of `apply_entry`; 0 if there is none."""
+        return 0 if self._unfinished is None else self._unfinished.index
+
     def apply_entry(self, entry: Entry) -> tuple[int, Result | None] | None:
         """Apply one normal entry; return its request id (0: none) and the result for its proposer.
 
