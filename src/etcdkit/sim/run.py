@@ -225,8 +225,9 @@ class Run:
             )
 
         self._wait("members did not apply everything", have_applied)
-        self._wait("leases did not end", lambda: not any(_leases_of(process) for process in cluster.running()))
-        revision = max(process.server.store.current_revision for process in cluster.running())
+        processes = cluster.processes.values()  # also those that wait for their disks at this moment
+        self._wait("leases did not end", lambda: not any(_leases_of(process) for process in processes))
+        revision = max(process.server.store.current_revision for process in processes)
         # The leader still proposes to remove expired v2 keys, so both must be true at the same time.
         self._wait(
             "watchers were not told everything",

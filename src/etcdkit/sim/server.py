@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from typing import Any, Final
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
@@ -13,8 +15,23 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.sim.applier import ReportingApplier
 from etcdkit.sim.backend import VirtualBackend
-from etcdkit.sim.clock import as_any
+from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
+from etcdkit.state.mvcc.store import Store
+
+# The time of one slice of a deletion, about as in production.
+SLICE_SECONDS: Final = 0.004
+
+
+class SlowSlices:
+    """The event loop of a raft loop: slices of a deletion take time, so that requests and crashes come between them."""
+
+    def __init__(self, loop: ProcessLoop, store: Store) -> None:
+        self._store = store
+        self.time, self.call_later = loop.time, loop.call_later
+
+    def call_soon(self, callback: Callable[..., object], *args: Any) -> Any:
+        return self.call_later(SLICE_SECONDS if self._store.is_deleting else 0.0, callback, *args)
 
 
 class FailedMember(Exception):
@@ -38,6 +55,7 @@ class ObservedServer(Server):
         self.raft_core = self.raft._raft
         self.applier = ReportingApplier(self.state.applier, context.history, self.member_id, backend)
         self.raft_loop._applier = self.applier
+        self.raft_loop._loop = as_any(SlowSlices(as_any(environment.loop), self.store))
         self.store.txn_keys_at_once = -1  # all transactions are split over several turns, between other work
         self.store.txn_slice_kvs = 1  # and so are deletions of ranges and leases
 
