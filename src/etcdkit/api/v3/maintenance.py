@@ -17,7 +17,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
-# Each download needs a complete copy of the store on disk, so a client that does not read must not keep it for ever.
+# Each download needs a process, and a slow one a file, so a client that does not read must not keep them for ever.
 STALL_SECONDS_MAX: Final = 60.0
 # etcd's text for an unknown action of a downgrade request.
 UNKNOWN_ACTION_TEXT: Final = "etcdserver: unknown method"

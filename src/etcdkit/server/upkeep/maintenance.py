@@ -34,7 +34,7 @@ from etcdkit.storage.backend.jobs import JobError
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
 SHA256_BYTES: Final = 32
-# Each needs a process and a read transaction until the client has received it; further requests wait.
+# Each needs a process until the client has received it; further requests wait.
 SNAPSHOTS_AT_ONCE_MAX: Final = 4
 # Each keeps an LMDB read transaction open, and there are only store_version.READERS_MAX in all.
 HASHES_AT_ONCE_MAX: Final = 4

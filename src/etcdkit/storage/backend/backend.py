@@ -441,6 +441,7 @@ class Backend:
         self._version = version
         self._renew_reader()
         old_reader.close()
+        del old_reader  # before another thread closes its version
         self._cleanup.add(old)
 
     def replace_version(self, version: StoreVersion) -> None:

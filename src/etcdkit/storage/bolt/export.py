@@ -18,9 +18,13 @@ import gc
 import hashlib
 import io
 import os
+import select
+import shutil
 import sys
+import tempfile
+import time
 from pathlib import Path
-from typing import Any, Final
+from typing import IO, Any, Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.reader import BackendReader
@@ -32,19 +36,36 @@ from etcdkit.storage.schema import buckets, meta
 NICENESS: Final = 5
 # Small enough to stay in the processor's cache until it is hashed and written.
 WRITE_BUFFER_BYTES: Final = 128 * 1024
+# While the read transaction is open, LMDB reuses no pages, and the store grows towards its quota. So a client that has
+# not taken a stream after this time gets the rest from a temporary file.
+STREAM_SECONDS_MAX: Final = 20.0
 
 
-class _HashedStream(io.FileIO):
-    """A stream that hashes what is written to it."""
+class _HashedStream(io.RawIOBase):
+    """Hashes what is written, and passes it on: to the stream while there is time, then to a file."""
 
-    def __init__(self, descriptor: int) -> None:
-        super().__init__(descriptor, "w")
+    def __init__(self, descriptor: int, rest: IO[bytes]) -> None:
         self.sha256 = hashlib.sha256()
+        self._descriptor = descriptor
+        self._rest = rest
+        self._deadline = time.monotonic() + STREAM_SECONDS_MAX
+        self._room = select.poll()
+        self._room.register(descriptor, select.POLLOUT)
+
+    def writable(self) -> bool:
+        return True
 
     def write(self, data: Any, /) -> int:
-        written = super().write(data)
+        written = os.write(self._descriptor, data) if self._wait_room() else self._rest.write(data)
         self.sha256.update(data[:written])
         return written
+
+    def _wait_room(self) -> bool:
+        """Wait until the stream takes data; return False once the time is over."""
+        while (seconds := self._deadline - time.monotonic()) > 0:
+            if self._room.poll(seconds * 1000):
+                return True
+        return False
 
 
 def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
@@ -62,10 +83,16 @@ def _write_stream(reader: BackendReader, descriptor: int) -> int:
     counter = BoltWriter(None)
     size = _write_buckets(reader, counter)
     print(f"size {size}", flush=True)
-    stream = _HashedStream(descriptor)
-    with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
-        _write_buckets(reader, BoltWriter(file, metas=counter.metas))
-        file.write(stream.sha256.digest())
+    with tempfile.TemporaryFile(dir=reader.version.path.parent) as rest, open(descriptor, "wb") as stream:
+        os.set_blocking(descriptor, False)
+        hashed = _HashedStream(descriptor, rest)
+        with io.BufferedWriter(hashed, WRITE_BUFFER_BYTES) as file:
+            _write_buckets(reader, BoltWriter(file, metas=counter.metas))
+        reader.close()
+        os.set_blocking(descriptor, True)
+        rest.seek(0)
+        shutil.copyfileobj(rest, stream)
+        stream.write(hashed.sha256.digest())
     return size
 
 

@@ -284,7 +284,7 @@ class Wal:
         segment = self._segments[-1]
         if segment.zeros_end < end <= self._segment_bytes - ZEROS_AHEAD_BYTES:
             segment.zeros_end = end + ZEROS_AHEAD_BYTES
-            files.write_whole(segment.fd, bytes(ZEROS_AHEAD_BYTES), end)
+            os.pwrite(segment.fd, bytes(ZEROS_AHEAD_BYTES), end)  # a nearly full disk takes fewer, which is harmless
 
     def _sync_batch(self, batch: WalBatch) -> None:
         fd = self._segments[-1].fd

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.reader import CHUNK_BYTES
+from etcdkit.storage.backend.chunks import CHUNK_BYTES
 from etcdkit.storage.schema.buckets import KEY
 
 

@@ -22,7 +22,7 @@ def write(path: Path, content: dict[bytes, Items], *, free_pages: int = 0) -> No
         writer = BoltWriter(file)
         for _ in range(free_pages):
             # A page that no tree leads to is a free one.
-            writer.write_page(2, 0, b"", b"")
+            writer.write_page(2, 0, 16, [])
         for name, items in sorted(content.items()):
             writer.add_bucket(name, [items])
         writer.finish()

@@ -55,7 +55,7 @@ def test_a_bolt_file_is_looked_at_where_there_is_no_store(tmp_path: Path, capfd:
     path.parent.mkdir(parents=True)
     with open(path, "wb") as file:
         writer = BoltWriter(file)
-        writer.write_page(2, 0, b"", b"")  # free: no tree leads to it
+        writer.write_page(2, 0, 16, [])  # free: no tree leads to it
         writer.add_bucket(b"key", [[(b"k", b"v")]])
         writer.finish()
 
