@@ -23,8 +23,9 @@ from etcdkit.api.v3.lease_keepalive import LeaseKeepAliveApi
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.lock import LockApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
+from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.range_stream import RangeStreamApi
-from etcdkit.api.v3.watch import Scheduler, WatchApi
+from etcdkit.api.v3.watch import WatchApi
 from etcdkit.base.errors import UNAVAILABLE, Stopped
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.embed.settings.config import Config
@@ -102,9 +103,10 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     common_name = _common_name if config.client_cert_auth else no_common_name
     authenticator = Authenticator(permissions.auth, server.log, common_name)
     permission = StreamPermission(authenticator, permissions)
-    watch = WatchApi(server.watches, loop=scheduler, has_leader=has_leader, permission=permission)
+    paused = PausedStreams(scheduler)
+    watch = WatchApi(server.watches, paused, loop=scheduler, has_leader=has_leader, permission=permission)
     keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=permission)
-    ranges = RangeStreamApi(service, server.store, header, permission, has_leader=has_leader, tasks=tasks)
+    ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
     methods: Methods = {
         b"/etcdserverpb.KV/Range": UnaryMethod(kv.range),
         b"/etcdserverpb.KV/RangeStream": StreamMethod(ranges.open),

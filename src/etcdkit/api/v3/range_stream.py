@@ -9,8 +9,7 @@ Rules
   * Requests that need the complete range in memory are refused: sort orders other than by key, and revision filters.
   * The header's revision is the one at which the stream began; everything is read at it, despite later writes.
   * If users or roles change during the stream, it ends with an error.
-  * While too much unsent data is queued on a connection, its streams build no messages; afterwards one after the other.
-    A connection may have thousands of streams, each with a message in memory.
+  * On a crowded connection a stream builds no message before its turn: see `paused_streams`.
   * Clients that require a leader (metadata `hasleader: true`) get an error when it is lost, also during the stream.
 
 Source: etcdserverpb.KV of 3.7, where the JSON gateway has no path for it.
@@ -24,6 +23,7 @@ from typing import Final, Protocol
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
+from etcdkit.api.v3.paused_streams import PausedStreams
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError, NoLeader
 from etcdkit.base.tasks import TaskOwner
@@ -32,10 +32,12 @@ from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.range_chunks import ChunkSteps, chunk_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_range_request
-from etcdkit.transport.grpc.call import CROWDED_SECONDS, Call
+from etcdkit.transport.grpc.call import Call
 
 SORT_TEXT: Final = "RangeStream does not support custom sort orders"
 FILTER_TEXT: Final = "RangeStream does not support revision filters"
+# To build one message takes about a millisecond: ten of them are the work of a round of paused streams.
+MESSAGE_WORK: Final = 10
 _RANGE_RESPONSE_TAG: Final = b"\x0a"
 
 
@@ -43,14 +45,6 @@ class ReadService(Protocol):
     """The part of the service that confirms linearizable reads."""
 
     async def wait_linearizable(self) -> object: ...
-
-
-class SharedLock:
-    """The lock by which the streams of one connection take turns."""
-
-    def __init__(self) -> None:
-        self.lock = asyncio.Lock()  # fair: in the order of arrival
-        self.users = 0
 
 
 class RangeStreamApi:
@@ -62,6 +56,7 @@ class RangeStreamApi:
         store: Store,
         header: HeaderEncoder,
         permission: StreamPermission,
+        paused: PausedStreams,
         *,
         has_leader: Callable[[], bool],
         tasks: TaskOwner,
@@ -71,7 +66,7 @@ class RangeStreamApi:
         self._header = header
         self._permission = permission
         self._has_leader = has_leader
-        self._locks: dict[object, SharedLock] = {}  # by connection; Invariant: each has users
+        self._paused = paused
         self.open = server_stream(tasks, RangeRequest.FromString, self._send)
 
     async def _send(self, waiting: WaitingCall, request: RangeRequest) -> None:
@@ -82,29 +77,42 @@ class RangeStreamApi:
             await self._reader.wait_linearizable()
         auth_revision = self._permission.check_range(call, request.key, request.range_end)
         steps = chunk_steps(self._store, request)
-        shared = self._locks.setdefault(call.connection, SharedLock())
-        shared.users += 1
         try:
-            while await self._queue_next(waiting, steps, shared):
+            while await self._queue_in_turn(waiting, steps):
                 await waiting.wait_room()
                 await asyncio.sleep(0)  # let other work run between two chunks
                 self._check_leader(call)
                 self._permission.check_unchanged(auth_revision)
         finally:
-            shared.users -= 1
-            if not shared.users:
-                del self._locks[call.connection]
             steps.close()
 
-    async def _queue_next(self, waiting: WaitingCall, steps: ChunkSteps, shared: SharedLock) -> bool:
+    async def _queue_in_turn(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
         """Build and send the next message once the connection has room; return whether there was one."""
-        async with shared.lock:
-            while waiting.call.is_crowded:
-                await asyncio.sleep(CROWDED_SECONDS)
-            message = self._next_message(steps)
-            if message:
-                waiting.queue(message)
-            return message is not None
+        call, connection = waiting.call, waiting.call.connection
+        if not (call.is_crowded or self._paused.has_any(connection)):
+            return self._queue_next(waiting, steps)
+        queued: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+
+        def resume() -> int:
+            if call.is_crowded or queued.cancelled():
+                return 0
+            try:  # here and not in the task: the next stream must see whether this message has used up the room
+                queued.set_result(self._queue_next(waiting, steps))
+            except Exception as error:
+                queued.set_exception(error)
+            return MESSAGE_WORK
+
+        self._paused.add(connection, resume)
+        try:
+            return await queued
+        finally:
+            self._paused.discard(connection, resume)
+
+    def _queue_next(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
+        message = self._next_message(steps)
+        if message:
+            waiting.queue(message)
+        return message is not None
 
     def _next_message(self, steps: ChunkSteps) -> bytes | None:
         """Return the next message, b"" if it is not complete yet, None after the last."""

@@ -21,25 +21,15 @@ from typing import Final, Protocol
 
 from google.protobuf.message import DecodeError
 
+from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.watch_call import ConnectionStreams, WatchCall, size_of
 from etcdkit.base.errors import INTERNAL, NoLeader
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.watch.watchable_store import WatchableStore
-from etcdkit.transport.grpc.call import CROWDED_SECONDS, Call
+from etcdkit.transport.grpc.call import Call
 
 # grpc-go's text for the most common invalid message, one that ends early.
 MALFORMED_TEXT: Final = "grpc: failed to unmarshal the received message unexpected EOF"
-# How many paused calls of a connection are checked at a time, and how many of them continue: short steps.
-LOOKS_MAX: Final = 1000
-RESUMED_MAX: Final = 100
-
-
-class Scheduler(Protocol):
-    """The event loop's methods that are needed here."""
-
-    def call_soon(self, callback: Callable[[], None], /) -> object: ...
-
-    def call_later(self, seconds: float, callback: Callable[[], None], /) -> object: ...
 
 
 class WatchPermission(Protocol):
@@ -62,6 +52,7 @@ class WatchApi:
     def __init__(
         self,
         watches: WatchableStore,
+        paused: PausedStreams,
         *,
         loop: Scheduler,
         has_leader: Callable[[], bool],
@@ -74,7 +65,7 @@ class WatchApi:
         self._calls: dict[int, WatchCall] = {}  # by the store's stream id
         # By connection. Invariant: each has calls that are active or paused.
         self._streams: dict[object, ConnectionStreams] = {}
-        self._crowded: dict[ConnectionStreams, None] = {}  # Invariant: contains all that have paused calls.
+        self._paused = paused
         self._is_step_due = False
 
     def open(self, call: Call) -> WatchCall:
@@ -129,10 +120,16 @@ class WatchApi:
             self._unblock(handler)
             self.flush()
 
+    def resumed(self, handler: WatchCall) -> None:
+        if handler.stream_id in self._calls and not handler.is_full:
+            self._unblock(handler)
+            self._step_soon()
+
     def closed(self, handler: WatchCall) -> None:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
             self._watches.close_stream(handler.stream_id)
+            self._paused.discard(handler.streams.connection, handler.resume)
             handler.end()
             if not (handler.streams.active or handler.streams.paused):
                 del self._streams[handler.streams.connection]
@@ -157,7 +154,11 @@ class WatchApi:
             handler.write_all(items)
             if handler.is_full:
                 self._block(handler)
-        if watches.has_work and not self._is_step_due:
+        if watches.has_work:
+            self._step_soon()
+
+    def _step_soon(self) -> None:
+        if not self._is_step_due:
             self._is_step_due = True
             self._loop.call_soon(self._step)
 
@@ -181,32 +182,9 @@ class WatchApi:
         """Pause this call until the client has read some of the connection's queued data."""
         handler.streams.pause(handler, is_synced=self._watches.is_synced(handler.stream_id))
         self._block(handler)
-        if not self._crowded:
-            self._loop.call_later(CROWDED_SECONDS, self._resume_paused)
-        self._crowded[handler.streams] = None
+        self._paused.add(handler.streams.connection, handler.resume)
 
     def _pause_crowded(self, streams: ConnectionStreams) -> None:
         for handler in sorted(streams.active, key=lambda handler: handler.stream_id):
             if not self._may_write(handler):
                 self._pause(handler)
-
-    def _resume_paused(self) -> None:
-        """Resume paused calls on connections that have room again."""
-        for streams in list(self._crowded):
-            self._pause_crowded(streams)
-            resumed = 0
-            for _ in range(min(len(streams.paused), LOOKS_MAX)):
-                handler = streams.look_at_next()
-                if handler is None:
-                    continue
-                handler.write_kept()
-                if not handler.is_full:
-                    self._unblock(handler)
-                resumed += 1
-                if resumed == RESUMED_MAX:
-                    break
-            if not streams.paused:
-                del self._crowded[streams]
-        if self._crowded:
-            self._loop.call_later(CROWDED_SECONDS, self._resume_paused)
-        self.flush()

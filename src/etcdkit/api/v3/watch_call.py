@@ -5,13 +5,12 @@
     paused    too much is queued on the connection: messages made already are kept until it has room
 
 A client may have thousands of streams on a connection, each with a message in memory. So when one of them finds the
-connection crowded, all are paused, and resume one after the other when there is room. Exception: small messages of
+connection crowded, all are paused, and resume one after the other (`paused_streams`). Exception: small messages of
 streams that are read and need no history are still sent.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import Final, Protocol
 
 from etcdkit.state.watch.response import Item
@@ -33,6 +32,8 @@ class CallOwner(Protocol):
 
     def closed(self, handler: WatchCall) -> None: ...
 
+    def resumed(self, handler: WatchCall) -> None: ...
+
 
 class ConnectionStreams:
     """The watch calls of one connection."""
@@ -43,31 +44,20 @@ class ConnectionStreams:
         self.connection = connection
         # Invariant: each open call of the connection is in exactly one of the two.
         self.active: set[WatchCall] = set()
-        self.paused: OrderedDict[WatchCall, None] = OrderedDict()  # the longest waiting one comes first
+        self.paused: set[WatchCall] = set()
         self.kept_bytes = 0  # Invariant: the sum over its calls.
 
     def pause(self, handler: WatchCall, *, is_synced: bool) -> None:
         """Pause `handler`."""
         self.active.remove(handler)
-        self.paused[handler] = None
+        self.paused.add(handler)
         handler.is_paused = True
         handler.is_synced = is_synced
-
-    def look_at_next(self) -> WatchCall | None:
-        """Check the call whose turn it is. Return it if it may resume; else None, and it waits for its next turn."""
-        handler = next(iter(self.paused))
-        if not handler.may_write(handler.kept_bytes, is_synced=handler.is_synced):
-            self.paused.move_to_end(handler)
-            return None
-        del self.paused[handler]
-        handler.is_paused = False
-        self.active.add(handler)
-        return handler
 
     def forget(self, handler: WatchCall) -> None:
         """Remove a call that is over."""
         self.active.discard(handler)
-        self.paused.pop(handler, None)
+        self.paused.discard(handler)
 
 
 class WatchCall:
@@ -118,10 +108,17 @@ class WatchCall:
         self.kept_bytes += size
         self.streams.kept_bytes += size
 
-    def write_kept(self) -> None:
-        """Write the kept messages."""
+    def resume(self) -> int:
+        """End the pause and write the kept messages, if there is room: see `paused_streams.Resume`."""
+        if not self.may_write(self.kept_bytes, is_synced=self.is_synced):
+            return 0
+        self.is_paused = False
+        self.streams.paused.remove(self)
+        self.streams.active.add(self)
         if self._kept:
             self.write_all(self._take_kept())
+        self._owner.resumed(self)
+        return 1
 
     def write_all(self, items: list[Item]) -> None:
         """Write all items, even if the call reports that it is full; `is_full` tells whether it accepts more."""

@@ -14,10 +14,7 @@ Rules
 
 from __future__ import annotations
 
-from typing import Final, Protocol
-
-# How often paused streams check `Call.is_crowded`: no event tells them that the connection has room again.
-CROWDED_SECONDS: Final = 0.01
+from typing import Protocol
 
 
 class Call(Protocol):

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcdkit.api.v3.paused_streams import PausedStreams
 from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.base.errors import EtcdError, NoLeader
@@ -84,6 +85,7 @@ class Server:
         self.leader = True
         self.api = WatchApi(
             self.watches,
+            PausedStreams(self.turns),
             loop=self.turns,
             has_leader=lambda: self.leader,
             permission=NoSecrets(),
@@ -404,7 +406,7 @@ def test_over_a_real_connection(tmp_path: Path) -> None:
 async def watch_over_tcp(directory: Path) -> None:
     server = Server(directory)
     loop = asyncio.get_running_loop()
-    server.api = WatchApi(server.watches, loop=loop, has_leader=lambda: True)
+    server.api = WatchApi(server.watches, PausedStreams(loop), loop=loop, has_leader=lambda: True)
     grpc = GrpcServer({b"/etcdserverpb.Watch/Watch": StreamMethod(server.api.open)}, loop=loop)
     tcp = await loop.create_server(grpc.connection, "127.0.0.1", 0)
     channel = Channel(f"127.0.0.1:{tcp.sockets[0].getsockname()[1]}")

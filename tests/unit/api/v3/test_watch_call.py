@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 from etcdkit.api.v3.watch_call import KEPT_BYTES_MAX, SHARED_BYTES_MIN, ConnectionStreams, WatchCall
@@ -22,7 +23,7 @@ class Chunks(FakeCall):
 
 
 def make(streams: ConnectionStreams, stream_id: int, call: FakeCall | None = None) -> WatchCall:
-    owner: Any = None  # not used here
+    owner: Any = SimpleNamespace(resumed=lambda handler: None)
     return WatchCall(owner, call or FakeCall(), stream_id, streams, requires_leader=False)
 
 
@@ -44,19 +45,6 @@ class Roomy(FakeCall):
 
     def has_room(self, size: int) -> bool:
         return size < 100
-
-
-def test_paused_calls_are_checked_in_turn() -> None:
-    streams = ConnectionStreams(None)
-    stalled, second, third, free = (make(streams, number) for number in (1, 2, 3, 4))
-    for handler in (stalled, second, third):
-        streams.pause(handler, is_synced=True)
-    stalled.call.is_crowded = True  # type: ignore[misc]
-
-    assert streams.look_at_next() is None, "the first one still has to wait, and nobody waits for it"
-    assert streams.look_at_next() is second and not second.is_paused
-    third.end()
-    assert (streams.active, list(streams.paused)) == ({free, second}, [stalled])
 
 
 def test_small_messages_overtake_stalled_streams() -> None:
@@ -81,7 +69,9 @@ def test_what_is_kept_is_written_once_and_in_order() -> None:
     handler.keep([b"c"])
     assert not call.written
 
-    handler.write_kept()
+    handler.streams.pause(handler, is_synced=True)
+    handler.resume()
     assert (call.take(), handler.is_full) == ([b"a", b"b", b"c"], True)
-    handler.write_kept()
+    handler.streams.pause(handler, is_synced=True)
+    handler.resume()
     assert handler.is_full and not call.written
