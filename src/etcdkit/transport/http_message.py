@@ -5,7 +5,7 @@
     while not parser.is_complete:
         body += parser.feed(connection.receive())
 
-The asyncio clients use it: `peer_http`, `peer.client` and that of the v2 proxy. The blocking ones of etcdctl use the
+The asyncio clients use it: `http_client`, and the relay of the v2 proxy. The blocking ones of etcdctl use the
 standard library. httptools would keep any amount, so the parser limits what an answer may cost.
 """
 
@@ -21,6 +21,7 @@ import httptools
 HEAD_BYTES_MAX: Final = 64 * 1024
 # A chunk of one byte costs six: legal, and as bad as it may get.
 OVERHEAD_PER_BODY_BYTE: Final = 8
+CUT_OFF_TEXT: Final = "unexpected EOF: the connection was closed before the answer was complete"
 
 
 class HttpFailed(OSError):
@@ -77,7 +78,9 @@ class AnswerParser:
         No data means that the other side has closed the connection.
         """
         if not data:
-            self._end()
+            if not self.ends_with_connection:
+                raise HttpFailed(CUT_OFF_TEXT)
+            self.is_complete = True
             return b""
         try:
             self._parser.feed_data(data)
@@ -97,12 +100,10 @@ class AnswerParser:
             raise HttpFailed(f"an answer with {self._body_bytes} bytes of body takes too many bytes")
         return body
 
-    def _end(self) -> None:
-        """A body without a length ends with the connection."""
-        has_length = any(name in (b"content-length", b"transfer-encoding") for name, _ in self.fields)
-        if not self.has_head or has_length:
-            raise HttpFailed("unexpected EOF: the connection was closed before the answer was complete")
-        self.is_complete = True
+    @property
+    def ends_with_connection(self) -> bool:
+        """Whether the head has come, and gives no length of the body."""
+        return self.has_head and not any(name in (b"content-length", b"transfer-encoding") for name, _ in self.fields)
 
     # -- called by httptools
 

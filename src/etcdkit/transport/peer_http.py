@@ -1,4 +1,4 @@
-"""HTTP/1.1 client for requests between members, apart from raft's streams: one request per connection.
+"""Single HTTP requests to a URL: opens a connection of `http_client` for each.
 
     answer = await fetch("http://10.0.0.2:2380/members", timeout_seconds=10)
     answer.status, answer.headers["x-etcd-cluster-id"], answer.body
@@ -14,25 +14,24 @@ These requests take some milliseconds in hours, so connections are not reused.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 
-from etcdkit.transport.http_message import AnswerParser, HttpAnswer, HttpFailed, format_head
+from etcdkit.transport.http_client import ClientConnection, WholeAnswer
+from etcdkit.transport.http_message import HttpAnswer, HttpFailed, format_head
 from etcdkit.transport.tls import TlsClient
 
 __all__ = ["HttpAnswer", "HttpFailed", "connect", "fetch", "open_streams", "split_url"]
 
 # Enough for a thousand members with long URLs; other responses (hashes, leases) have a few hundred bytes.
 BODY_BYTES_MAX: Final = 1024 * 1024
-READ_BYTES: Final = 16 * 1024
 PORTS: Final = {"http": 80, "https": 443}
 SECURE_SCHEMES: Final = ("https", "unixs")
 SOCKET_SCHEMES: Final = ("unix", "unixs")
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
-Dial = Callable[[SplitResult, SplitResult], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]]]
+Dial = Callable[[SplitResult, SplitResult], Awaitable[ClientConnection]]
 
 
 async def fetch(
@@ -58,23 +57,23 @@ async def fetch(
     if dial is None and target.scheme in SECURE_SCHEMES and (tls is None or proxy):
         raise HttpFailed(f"{method} {url}: TLS is not set up")
     head = _head(target, method, body, headers or {}, is_proxied=bool(proxy) and target.scheme == "http")
-    parser = AnswerParser(has_body=method != "HEAD", body_bytes_max=body_bytes_max)
-    received = bytearray()
     async with asyncio.timeout(timeout_seconds):
         try:
-            reader, writer = await (dial(server, target) if dial else open_streams(server, tls=tls))
+            connection = await (dial(server, target) if dial else _connect_url(server, ClientConnection, tls))
         except ValueError as error:  # a name that cannot be looked up, such as a..b
             raise HttpFailed(f"{method} {url}: {error}") from None
         try:
-            writer.write(head + body)
-            # Read without a drain first: a server that refuses a long body answers without reading it.
-            while not parser.is_complete:
-                received += parser.feed(await reader.read(READ_BYTES))
+            reader = WholeAnswer()
+            connection.ask(head, reader, body, body_bytes_max=body_bytes_max)
+            return await reader.wait()
         finally:
-            writer.transport.abort()
-            with contextlib.suppress(OSError):
-                await writer.wait_closed()
-    return HttpAnswer(parser.status, parser.headers, bytes(received))
+            connection.close()
+            await connection.wait_closed()
+
+
+async def _connect_url(server: SplitResult, factory: Callable[[], ProtocolT], tls: TlsClient | None) -> ProtocolT:
+    host = server.netloc if server.scheme in SOCKET_SCHEMES else server.hostname or ""
+    return await connect(server.scheme, host, server.port or PORTS.get(server.scheme, 0), factory, tls=tls)
 
 
 async def open_streams(
@@ -83,9 +82,7 @@ async def open_streams(
     """Connect to the server of a URL, with `tls` if its scheme needs it. Raise OSError or ValueError."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(loop=loop)
-    host = server.netloc if server.scheme in SOCKET_SCHEMES else server.hostname or ""
-    port = server.port or PORTS.get(server.scheme, 0)
-    protocol = await connect(server.scheme, host, port, lambda: _KnowsTransport(reader, loop=loop), tls=tls)
+    protocol = await _connect_url(server, lambda: _KnowsTransport(reader, loop=loop), tls)
     return reader, asyncio.StreamWriter(protocol.transport, protocol, reader, loop)
 
 

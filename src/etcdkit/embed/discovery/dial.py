@@ -14,17 +14,13 @@ import asyncio
 import base64
 import logging
 import ssl
-from typing import Final
+from http.client import responses
 from urllib.parse import SplitResult, unquote
 
+from etcdkit.transport.http_client import ClientConnection, WholeAnswer
 from etcdkit.transport.http_message import HttpFailed, format_head
 from etcdkit.transport.peer_http import PORTS
 from etcdkit.transport.tls import Credentials, TlsSettings
-
-Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
-
-# End of the proxy's response to CONNECT.
-HEAD_END: Final = b"\r\n\r\n"
 
 
 class DiscoveryDialler:
@@ -33,18 +29,21 @@ class DiscoveryDialler:
     def __init__(self, log: logging.Logger) -> None:
         self._credentials = Credentials(TlsSettings(), log)
 
-    async def dial(self, server: SplitResult, target: SplitResult) -> Streams:
+    async def dial(self, server: SplitResult, target: SplitResult) -> ClientConnection:
         """Connect to `target`; `server` is the proxy to use, or `target` itself. Raise OSError."""
         context = self._context if server.scheme == "https" else None
-        reader, writer = await asyncio.open_connection(server.hostname, port_of(server), ssl=context)
+        loop = asyncio.get_running_loop()
+        _, connection = await loop.create_connection(
+            ClientConnection, server.hostname or "", port_of(server), ssl=context
+        )
         try:
             if server is not target and target.scheme == "https":
-                await _tunnel(reader, writer, server, target)
-                await writer.start_tls(self._context, server_hostname=target.hostname)
+                await _tunnel(connection, server, target)
+                await connection.start_tls(self._context, target.hostname)
         except BaseException:
-            writer.transport.abort()
+            connection.close()
             raise
-        return reader, writer
+        return connection
 
     @property
     def _context(self) -> ssl.SSLContext:
@@ -63,16 +62,14 @@ def proxy_authorization(proxy: SplitResult) -> dict[str, str]:
     return {"Proxy-Authorization": "Basic " + base64.b64encode(pair.encode()).decode()}
 
 
-async def _tunnel(
-    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, proxy: SplitResult, target: SplitResult
-) -> None:
+async def _tunnel(connection: ClientConnection, proxy: SplitResult, target: SplitResult) -> None:
     host = f"[{target.hostname}]" if ":" in (target.hostname or "") else target.hostname
     where = f"{host}:{port_of(target)}"
-    writer.write(format_head("CONNECT", where, {"Host": where, **proxy_authorization(proxy)}))
+    reader = WholeAnswer()
+    connection.ask(format_head("CONNECT", where, {"Host": where, **proxy_authorization(proxy)}), reader)
     try:
-        head = await reader.readuntil(HEAD_END)
-    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
+        status = (await reader.wait()).status
+    except HttpFailed as error:
         raise HttpFailed(f"CONNECT {where}: {error}") from None
-    status, _, reason = head.partition(b"\r\n")[0].partition(b" ")[2].decode("latin-1").partition(" ")
-    if status != "200":
-        raise HttpFailed(f"CONNECT {where}: {reason or status}")
+    if status != 200:
+        raise HttpFailed(f"CONNECT {where}: {responses.get(status, status)}")

@@ -20,14 +20,15 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.pb.raft_values import Message
+from etcdkit.transport.http_client import ClientConnection, WholeAnswer
 from etcdkit.transport.peer.client import (
-    ClientConnection,
+    ANSWER_BODY_BYTES_MAX,
     PeerFailure,
     RefusedAsRemoved,
-    SmallAnswer,
     check_post_answer,
     dial,
     request_head,
+    wait_answer,
 )
 from etcdkit.transport.peer.frames import encode_message_frame
 from etcdkit.transport.peer.status import PeerStatus
@@ -116,17 +117,17 @@ class SnapshotPost:
                 SNAPSHOT_PATH,
                 [("Content-Type", "application/octet-stream"), ("Content-Length", str(len(frame) + size_bytes))],
             )
-            reader = SmallAnswer(self._world.loop)
-            connection.ask(head, reader, frame)
+            reader = WholeAnswer()
+            connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             self._world.counters.sent_bytes[self._member_id] += len(frame)
             await self._write_file(connection, reader, fd, size_bytes)
-            check_post_answer(await reader.wait(PATIENCE_SECONDS), SNAPSHOT_PATH, self._member_id)
+            check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), SNAPSHOT_PATH, self._member_id)
         finally:
             os.close(fd)
             if connection is not None:
                 connection.close()
 
-    async def _write_file(self, connection: ClientConnection, reader: SmallAnswer, fd: int, size_bytes: int) -> None:
+    async def _write_file(self, connection: ClientConnection, reader: WholeAnswer, fd: int, size_bytes: int) -> None:
         """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
         position = 0
         while position < size_bytes and not reader.has_come:

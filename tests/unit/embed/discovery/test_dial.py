@@ -41,10 +41,10 @@ def tunnel(answer: bytes) -> str:
     ("answer", "reason"),
     [
         (b"HTTP/1.1 502 Bad Gateway\r\n\r\n", "Bad Gateway"),
-        (b"HTTP/1.1 407\r\n\r\n", "407"),
-        (b"HTTP/1.1 200 OK\r\nX: y", "21 bytes read"),
-        (b"", "0 bytes read"),
-        (b"x" * 100_000, "limit"),
+        (b"HTTP/1.1 407\r\n\r\n", "Proxy Authentication Required"),
+        (b"HTTP/1.1 200 OK\r\nX: y", "unexpected EOF"),
+        (b"", "unexpected EOF"),
+        (b"HTTP/1.1 200 OK\r\nX: " + b"x" * 100_000, "longer than allowed"),
     ],
 )
 def test_a_proxy_that_does_not_connect(answer: bytes, reason: str) -> None:
