@@ -29,7 +29,7 @@ def request_row(name: str, title: str, target: float) -> Row:
 
 # The targets for puts, of one key or of distinct ones.
 PUT_SHAPES: Final = (
-    (Shape(connections=1, streams=1, requests=10_000), 0.9),
+    (Shape(connections=1, streams=1, requests=10_000), 1.2),
     (Shape(connections=100, streams=1, requests=60_000), 1.3),
     (Shape(connections=100, streams=10, requests=120_000), 1.5),
 )

@@ -192,7 +192,7 @@ BUGS: dict[str, Bug] = {
         patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=110
     ),
     "a hard state goes back behind a commit that was noted": Bug(
-        patch=Patch(Encoder, "encode", note_older_commit), world=stopping, first=12
+        patch=Patch(Encoder, "encode", note_older_commit), world=stopping, first=41
     ),
     "a last write that lost its first sectors is refused": Bug(
         patch=Patch(Segment, "_has_later_write", refuse_any_hole), world=torn_wide

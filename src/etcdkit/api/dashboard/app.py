@@ -74,7 +74,7 @@ class Dashboard:
         self._guard = guard
 
     def refuse(self, request: DashboardRequest) -> Reply | None:
-        """Return the reply to a request whose head alone decides it; its body was not read yet."""
+        """Return a refusal if the head of a request is reason enough; its body was not read yet."""
         is_api = request.path.startswith(API_PREFIX)
         refusal = self._guard.check_host(request.headers, is_secure=request.is_secure)
         if refusal is None and is_api:
