@@ -138,7 +138,7 @@ def stats_of(path: bytes, message: bytes, result: Result | None) -> Stats:
         if path == PUT_PATH:
             return _stats(1, len(message), 0, size, rpc_pb2.PutRequest.FromString(message))
         if path == DELETE_PATH:
-            count = rpc_pb2.DeleteRangeResponse.FromString(last).deleted
+            count = rpc_pb2.DeleteRangeResponse.FromString(first).deleted
             return _stats(0, len(message), count, size, rpc_pb2.DeleteRangeRequest.FromString(message))
         if path == TXN_PATH:
             if result is None or isinstance(result, EtcdError):

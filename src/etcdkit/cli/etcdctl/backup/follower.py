@@ -53,7 +53,7 @@ class Follower:
         self._next_note = 0.0
 
     def changes(self, is_over: Callable[[], bool]) -> Iterator[list[Item]]:
-        """Yield new records of the bucket `key`, until `is_over` or `lost`. Raise EtcdError or Stopped."""
+        """Yield new records of the bucket `key`, until `is_over` or `lost`. Raise EtcdError or FollowerStopped."""
         while not self.lost and not is_over():
             if time.monotonic() >= self._next_note:
                 self._try_note_time()
