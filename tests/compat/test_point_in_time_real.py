@@ -102,14 +102,14 @@ def saved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
         yield folder, write_and_follow(server, folder, INCREMENTS, "--every=500ms")
 
 
-def write_and_follow(server: RunningEtcd, folder: Path, increments: int, *words: str) -> Notes:
-    """Write while the exporter runs, until it has made so many incremental archives."""
+def write_and_follow(server: RunningEtcd, folder: Path, increments: int, *words: str, fulls: int = 1) -> Notes:
+    """Write while the exporter runs, until it has made so many incremental and full archives."""
     notes = Notes()
     command = [sys.executable, "-c", EXPORTER, f"--endpoints={server.endpoint}", "snapshot", "save", "--incremental"]
     with open(folder / "log", "wb") as log:
         exporter = subprocess.Popen([*command, *words, str(folder)], stdout=log, stderr=log)
     try:
-        fill(server, folder, notes, increments)
+        fill(server, folder, notes, increments, fulls)
     finally:
         exporter.terminate()
         code = exporter.wait(PATIENCE_SECONDS)
@@ -117,20 +117,21 @@ def write_and_follow(server: RunningEtcd, folder: Path, increments: int, *words:
     return notes
 
 
-def fill(server: RunningEtcd, folder: Path, notes: Notes, increments: int) -> None:
+def fill(server: RunningEtcd, folder: Path, notes: Notes, increments: int, fulls: int) -> None:
     chance = random.Random(SEED)
     deadline = time.monotonic() + PATIENCE_SECONDS
     with RpcClient([server.endpoint], command_timeout=PATIENCE_SECONDS) as client:
         lease = client.lease.grant(100_000).ID
         written = 0
-        while written < increments * WRITES // INCREMENTS or count_increments(folder) < increments:
+        while written < increments * WRITES // INCREMENTS or not has_archives(folder, increments, fulls):
             write(client, notes, chance, lease)
             written += 1
             assert time.monotonic() < deadline, (folder / "log").read_text()
 
 
-def count_increments(folder: Path) -> int:
-    return len(increments_of(list_archives(folder)))
+def has_archives(folder: Path, increments: int, fulls: int) -> bool:
+    archives = list_archives(folder)
+    return len(increments_of(archives)) >= increments and sum(archive.is_full for archive in archives) >= fulls
 
 
 def restore(folder: Path, data_dir: Path, *words: str) -> State:
@@ -198,7 +199,7 @@ def test_full_archives_are_made_beside_the_others(tmp_path: Path) -> None:
     folder = tmp_path / "archives"
     folder.mkdir()
     with start_reference_etcd(tmp_path) as server:
-        notes = write_and_follow(server, folder, 3, "--every=100ms", "--full-every=300ms", "--keep=3")
+        notes = write_and_follow(server, folder, 3, "--every=100ms", "--full-every=300ms", "--keep=3", fulls=3)
     archives = list_archives(folder)
     assert sum(archive.is_full for archive in archives) == 3 and archives[0].is_full
     assert all(later.base == earlier.revision for earlier, later in pairwise(increments_of(archives)))

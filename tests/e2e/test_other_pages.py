@@ -130,7 +130,7 @@ def as_typed(command: str) -> str:
     for part, works in UNTIL.items():
         if part in command:
             wait = f"until {{ {works}; }} >/dev/null 2>&1; do sleep 0.1; done; cat seen"
-            return f"rm -f seen; {{ {command}}} >seen 2>&1 &\n{wait}\n"
+            return f"rm -f seen; {{ exec env {command}}} >seen 2>&1 &\n{wait}\n"  # with exec, `stop` reaches it
     return command
 
 
