@@ -39,7 +39,7 @@ ONLY_OURS: Final = {
     "etcd_server_healthcheck": "of /livez and /readyz, added by a later 3.5",
     "etcd_server_healthchecks_total": "of /livez and /readyz, added by a later 3.5",
 }
-ONLY_OURS_PREFIXES: Final = {"python_": "of our runtime"}
+ONLY_OURS_PREFIXES: Final = {"python_": "of our runtime", "etcdkit_": "our own; that of pauses comes with the first"}
 # Families whose children come with what happened: present or not on either side.
 WITH_CHILDREN: Final = {
     "etcd_debugging_store_reads_total": "counts reads of the v2 store",
