@@ -35,7 +35,7 @@ check: dev            ## style, types, import floors, generated code
 	.venv/bin/python tools/generate_pb.py --check
 	.venv/bin/python tools/generate_sync_client.py --check
 
-bench: dev            ## ours and the real etcd in turn, a table of ratios: half an hour; ARGS="--only put" for less
+bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
 	.venv/bin/python -m benchmarks $(ARGS)
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk

@@ -15,7 +15,7 @@ from typing import Final
 from benchmarks import catalogue, pictures, report
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
-from benchmarks.member import REPOSITORY, Contender
+from benchmarks.member import DEBIAN_ETCD, REPOSITORY, choose_contenders
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import Workbench
@@ -35,6 +35,8 @@ def main(arguments: list[str]) -> int:
     options = parse(arguments)
     if options.reference:
         os.environ["ETCDKIT_REFERENCE_BIN"] = str(Path(options.reference).resolve().parent)
+    elif not DEBIAN_ETCD.exists():
+        print("Debian's etcd 3.4.23 is left out: tools/clients.sh unpacks it", file=sys.stderr)
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:
         scenarios = catalogue.select([name for name in options.only.split(",") if name])
@@ -71,7 +73,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument("--write", action="store_true", help="put table and charts into docs/benchmarks.md")
-    parser.add_argument("--reference", metavar="PATH", help="the `etcd` to compare with; default: the real 3.5.1")
+    parser.add_argument("--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.5.1 and 3.4.23")
     parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")
     return parser.parse_args(arguments)
 
@@ -91,7 +93,7 @@ def check_can_write(options: argparse.Namespace) -> None:
 
 def check_programs() -> None:
     """Report missing programs now, not after ten minutes."""
-    for contender in Contender:
+    for contender in choose_contenders():
         _ = contender.executable
     find_h2load()
 

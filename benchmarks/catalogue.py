@@ -1,6 +1,6 @@
 """The list of all measurements, in the order of the table, with their targets.
 
-With these counts each measurement takes some seconds on two cores, and all of them, in five rounds, half an hour.
+With these counts each measurement takes some seconds on two cores, and all of them, in five rounds, about an hour.
 """
 
 from __future__ import annotations

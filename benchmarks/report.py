@@ -26,7 +26,12 @@ LEFT_COLUMNS: Final = frozenset({0, 3, 6})
 
 def table(run: Run) -> list[list[str]]:
     """Return the cells, with the headings first."""
-    return [list(HEADINGS), *(_cells(result) for result in run.results)]
+    cells = [list(HEADINGS), *(_cells(result) for result in run.results)]
+    if any(result.samples[Contender.DEBIAN] for result in run.results):
+        cells[0] += [f"etcd {Contender.DEBIAN.value}", "ours/best"]
+        for line, result in zip(cells[1:], run.results, strict=True):
+            line += [_figure(result.median(Contender.DEBIAN)), _figure(result.ratio_to_best)]
+    return cells
 
 
 def _cells(result: Result) -> list[str]:
@@ -63,7 +68,7 @@ def _cpu(value: float | None) -> str:
 
 
 def _anonymous(result: Result) -> str:
-    ours, theirs = (result.median_anonymous_mib(one) for one in Contender)
+    ours, theirs = (result.median_anonymous_mib(one) for one in (Contender.OURS, Contender.ETCD))
     return NOTHING if ours is None or theirs is None else f"{ours:,.0f} / {theirs:,.0f}"
 
 
@@ -119,7 +124,8 @@ def rounds_table(run: Run) -> list[list[str]]:
     for result in run.results:
         for contender in Contender:
             figures = "  ".join(_figure(sample.value) for sample in result.samples[contender])
-            lines.append([result.row.title, contender.value, figures or NOTHING])
+            if figures:
+                lines.append([result.row.title, contender.value, figures])
     return lines
 
 

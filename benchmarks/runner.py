@@ -1,6 +1,6 @@
 """Runs the rounds of every scenario (etcdkit, etcd, etcdkit, etcd ...), and computes the medians.
 
-All rounds of a scenario follow each other, so that both contenders run under the same conditions, even if the machine
+All rounds of a scenario follow each other, so that all contenders run under the same conditions, even if the machine
 becomes slower later.
 """
 
@@ -10,8 +10,9 @@ import statistics
 from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
-from benchmarks.member import Contender
+from benchmarks.member import Contender, choose_contenders
 from benchmarks.process import BenchError
+from benchmarks.python_clients import PythonCalls
 from benchmarks.requests import DistinctPuts
 from benchmarks.scenario import Row, Sample, Scenario, Workbench
 
@@ -43,6 +44,14 @@ class Result:
         """Our result divided by etcd's."""
         ours, theirs = self.median(Contender.OURS), self.median(Contender.ETCD)
         return ours / theirs if ours is not None and theirs else None
+
+    @property
+    def ratio_to_best(self) -> float | None:
+        """Our result divided by the better one of both references."""
+        ours, first, second = (self.median(one) for one in Contender)
+        if ours is None or not first or not second:
+            return None
+        return ours / (min(first, second) if self.row.lower_is_better else max(first, second))
 
     @property
     def reached(self) -> bool | None:
@@ -95,8 +104,10 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
 
 def _run_rounds(bench: Workbench, scenario: Scenario, results: list[Result], rounds: int) -> None:
     say(", ".join(row.title for row in scenario.rows))
+    # Those rows compare two client libraries, not servers.
+    contenders = [Contender.OURS, Contender.ETCD] if isinstance(scenario, PythonCalls) else choose_contenders()
     for number in range(1, rounds + 1):
-        for contender in Contender:
+        for contender in contenders:
             samples = _measure(bench, scenario, contender, results)
             for result in results:
                 result.samples[contender].append(samples[result.row.name])

@@ -90,3 +90,14 @@ def test_a_document_without_marks_is_left_alone(tmp_path: Path) -> None:
 
     with pytest.raises(ValueError, match="lacks the marks"):
         report.write_document(path, "table")
+
+
+@pytest.mark.parametrize(("row", "ratio"), [(QUICKER, "0.50"), (SMALLER, "2.00")])
+def test_a_second_reference_adds_the_ratio_to_the_better_one(row: Row, ratio: str) -> None:
+    made = result(row, [200.0], [100.0])
+    made.samples[Contender.DEBIAN] = [Sample(value=400.0)]
+
+    assert [line[-2:] for line in report.table(Run(rounds=1, results=[made]))] == [
+        ["etcd 3.4.23", "ours/best"],
+        ["400", ratio],
+    ]
