@@ -19,6 +19,8 @@ from etcdkit.transport.grpc.call import Call, StreamHandler
 
 # Each download needs a process, and a slow one a file, so a client that does not read must not keep them for ever.
 STALL_SECONDS_MAX: Final = 60.0
+# Blobs that are queued before the sender waits for room: half a MiB. Each wait takes two turns of the loop.
+QUEUED_BLOBS: Final = 16
 # etcd's text for an unknown action of a downgrade request.
 UNKNOWN_ACTION_TEXT: Final = "etcdserver: unknown method"
 
@@ -107,7 +109,7 @@ class MaintenanceApi:
 
 
 class SnapshotStream:
-    """One download. The next blob is read when the transport has room for it."""
+    """One download. The next blobs are read when the transport has room."""
 
     def __init__(self, call: Call, header: HeaderEncoder, maintenance: Maintenance, tasks: TaskOwner) -> None:
         self._call = call
@@ -134,13 +136,17 @@ class SnapshotStream:
 
     async def _send(self) -> None:
         blobs = self._maintenance.snapshot()
+        count = 0
         try:
             async for response in blobs:
                 if self._call.closed:
                     break
-                if not self._call.write(self._header.encode(0) + response.SerializeToString()):
+                count += 1
+                has_room = self._call.write([self._header.encode(0), response.SerializeToString()])
+                if not has_room and count % QUEUED_BLOBS == 0:
                     self._has_room.clear()
-                    await asyncio.wait_for(self._has_room.wait(), STALL_SECONDS_MAX)
+                    async with asyncio.timeout(STALL_SECONDS_MAX):
+                        await self._has_room.wait()
             else:
                 self._call.finish()
         except TimeoutError:

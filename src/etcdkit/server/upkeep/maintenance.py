@@ -34,6 +34,8 @@ from etcdkit.storage.backend.jobs import JobError
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
 SHA256_BYTES: Final = 32
+# So much is passed on in one turn, and the child may be as far ahead.
+TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
 # Each needs a process until the client has received it; further requests wait.
 SNAPSHOTS_AT_ONCE_MAX: Final = 4
 # Each keeps an LMDB read transaction open, and there are only store_version.READERS_MAX in all.
@@ -164,20 +166,18 @@ class Maintenance:
                     yield response
         except OSError as error:  # for example no free descriptor: only this request fails, not the member
             raise EtcdError(f"snapshot: {error}") from error
-        except asyncio.IncompleteReadError as error:
-            raise EtcdError("export: the child ended early") from error
 
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
         near, far = socket.socketpair()
         with near, far, ExitStack() as cleanup:
+            near.setblocking(False)
+            far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, TURN_BYTES)
             job = self._backend.start_export(far.fileno())
             cleanup.callback(job.cancel)  # the client may have gone before the end
             await self._finish(job.poll)
             far.close()  # now the stream ends when the child does
-            reader, writer = await asyncio.open_unix_connection(sock=near.dup(), limit=8 * SNAPSHOT_BLOB_BYTES)
-            cleanup.callback(writer.close)
             log_info(
                 self._log,
                 "sending database snapshot to client",
@@ -186,15 +186,30 @@ class Maintenance:
             )
             remaining = job.size
             while remaining:
-                blob = await reader.readexactly(min(remaining, SNAPSHOT_BLOB_BYTES))
+                blob = await self._receive(near, min(remaining, SNAPSHOT_BLOB_BYTES))
                 remaining -= len(blob)
                 yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=CLUSTER_VERSION)
-            sha256 = await reader.readexactly(SHA256_BYTES)
+                if (job.size - remaining) % TURN_BYTES == 0:
+                    await asyncio.sleep(0)
+            sha256 = await self._receive(near, SHA256_BYTES)
             await self._finish(job.poll_end)
             yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=CLUSTER_VERSION)
         took = self._loop.time() - started
         self._metrics.backend_snapshot_duration_seconds.observe(took)
         log_info(self._log, "successfully sent database snapshot to client", total_bytes=job.size, took=Duration(took))
+
+    async def _receive(self, stream: socket.socket, size: int) -> bytes:
+        """Return the next `size` bytes of the child. A StreamReader would copy them three more times."""
+        data = b""
+        while len(data) < size:
+            try:
+                part = stream.recv(size - len(data))
+            except BlockingIOError:
+                part = await self._loop.sock_recv(stream, size - len(data))
+            if not part:
+                raise EtcdError("export: the child ended early")
+            data += part
+        return data
 
     async def _finish(self, is_done: Callable[[], bool]) -> None:
         try:

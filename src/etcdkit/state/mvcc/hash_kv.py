@@ -34,8 +34,13 @@ from etcdkit.storage.schema.revisions import encode_revision
 if TYPE_CHECKING:
     from etcdkit.state.mvcc.store import Store
 
-# Records that one slice reads and hashes: about 1 ms.
-SLICE_RECORDS: Final = 1000
+# Records that one slice reads and hashes: about 4 ms.
+SLICE_RECORDS: Final = 6000
+SLICE_BYTES: Final = 2 << 20
+# A record that needs a look at the index costs as much as so many more.
+LOOK_UP_COST: Final = 3
+# Records read at a time: more would make the allocator ask the kernel for fresh memory each time.
+CHUNK_RECORDS: Final = 250
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,19 +85,26 @@ def hash_history(
     if compacted > 0 and not (yield from _exists_any(store, live_bound)):
         live_bound = bound_after(compacted)
     newer_than_compacted = encode_revision(compacted + 1, 0)
+    records = size = 0  # of this slice
     view = store.backend.open_view()
     try:
-        for items in view.iterate(KEY, b"", encode_revision(revision + 1, 0), slice_records):
+        for items in view.iterate(KEY, b"", encode_revision(revision + 1, 0), min(slice_records, CHUNK_RECORDS)):
             if not is_whole():
                 return None
+            records += len(items) or CHUNK_RECORDS
             if items and items[0][0] < newer_than_compacted:
+                records += LOOK_UP_COST * len(items)
                 items = [
                     item
                     for item in items
                     if item[0] >= newer_than_compacted or _is_live(store, item[0], item[1], live_bound)
                 ]
-            value = google_crc32c.extend(value, join_chunk(items))
-            yield
+            data = join_chunk(items)
+            value = google_crc32c.extend(value, data)
+            size += len(data)
+            if records >= slice_records or size >= SLICE_BYTES:
+                records = size = 0
+                yield
     finally:
         view.close()
     return int(value) if is_whole() else None

@@ -36,6 +36,7 @@ from etcdkit.storage.schema import buckets, meta
 NICENESS: Final = 5
 # Small enough to stay in the processor's cache until it is hashed and written.
 WRITE_BUFFER_BYTES: Final = 128 * 1024
+CHUNK_RECORDS: Final = 250
 # While the read transaction is open, LMDB reuses no pages, and the store grows towards its quota. So a client that has
 # not taken a stream after this time gets the rest from a temporary file.
 STREAM_SECONDS_MAX: Final = 20.0
@@ -70,13 +71,13 @@ class _HashedStream(io.RawIOBase):
 
 def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     for bucket in buckets.ALL:
-        writer.add_bucket(buckets.NAMES[bucket], reader.iterate_chunks(bucket, b"", None))
+        writer.add_bucket(buckets.NAMES[bucket], reader.iterate_chunks(bucket, b"", None, size=CHUNK_RECORDS))
     return writer.finish()
 
 
 def _write_file(reader: BackendReader, path: Path) -> int:
     with open(path, "wb", buffering=WRITE_BUFFER_BYTES, opener=_open_private) as file:
-        return _write_buckets(reader, BoltWriter(file))
+        return file.truncate(_write_buckets(reader, BoltWriter(file)))
 
 
 def _write_stream(reader: BackendReader, descriptor: int) -> int:
@@ -124,7 +125,8 @@ def main(arguments: list[str]) -> int:
 
 
 def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags | os.O_CLOEXEC, 0o600)
+    # After O_TRUNC, ext4 writes the whole file to the disk when it is closed, and syncs of the log wait for that.
+    return os.open(path, flags & ~os.O_TRUNC | os.O_CLOEXEC, 0o600)
 
 
 if __name__ == "__main__":

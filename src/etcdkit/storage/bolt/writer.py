@@ -8,7 +8,7 @@ A stream needs its metas first. So a first pass without a file only counts pages
 Rules
   * Items come sorted and without duplicates, buckets sorted by name. The writer checks it, because bbolt would not
     notice.
-  * A page is filled to FILL of its size, as in etcd's key bucket. An item larger than a page has overflow pages.
+  * A page is filled completely, as by `bbolt compact`. An item larger than a page has overflow pages.
   * A bucket that fits into a quarter of a page is stored inline, as bbolt does and `bbolt check` expects.
   * Memory is bounded: each level of a tree keeps at most two pages of entries, so that the last branch page does not
     get only one child.
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from struct import pack
-from typing import BinaryIO, Final
+from typing import BinaryIO
 
 from etcdkit.storage.bolt.pages import (
     BRANCH,
@@ -36,8 +36,6 @@ from etcdkit.storage.bolt.pages import (
 
 Item = tuple[bytes, bytes]
 
-FILL: Final = 0.9
-
 
 class BoltWriter:
     """Writes one file. Use: add_bucket for each bucket in order, then finish."""
@@ -48,7 +46,6 @@ class BoltWriter:
         self.is_counting = file is None
         self._file = file
         self.page_bytes = page_bytes
-        self.fill_bytes = int(page_bytes * FILL)
         self._next_page = 2
         self._buckets: list[Item] = []
         if file is not None:
@@ -106,7 +103,7 @@ class _Tree:
 
     def add(self, items: list[Item]) -> None:
         """Take the next items, in order."""
-        limit = self._writer.fill_bytes
+        limit = self._writer.page_bytes
         last_key = self._last_key
         for key, value in items:
             if last_key is not None and key <= last_key:
@@ -208,7 +205,7 @@ class _Level:
 
     def _write_first(self) -> tuple[bytes, int]:
         """Write one branch page with the first entries."""
-        count, size, limit = 0, HEADER_BYTES, self._writer.fill_bytes
+        count, size, limit = 0, HEADER_BYTES, self._writer.page_bytes
         while count < len(self._entries) and (count < 2 or size + self._sizes[count] <= limit):
             size += self._sizes[count]
             count += 1

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.api.v3.maintenance import QUEUED_BLOBS
 from etcdkit.pb.rpc_pb2 import (
     CORRUPT,
     NOSPACE,
@@ -186,7 +187,7 @@ def test_a_leader_that_is_to_lead_does_so_already(tmp_path: Path) -> None:
 def test_a_snapshot_waits_for_room_and_ends_with_the_hash_of_all(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_api(tmp_path) as api:
-            await put(api, value=bytes(100_000))
+            await put(api, value=bytes(1_200_000))
             call = FakeCall(room=1)
             stream = api.maintenance.snapshot(call)
             stream.on_message(SnapshotRequest().SerializeToString())
@@ -195,7 +196,7 @@ def test_a_snapshot_waits_for_room_and_ends_with_the_hash_of_all(tmp_path: Path)
             written: list[bytes] = []
             while call.status is None:
                 await until(lambda: bool(call.written) or call.status is not None)
-                assert len(call.written) <= 1, "it waits for room after each blob"
+                assert len(call.written) <= QUEUED_BLOBS, "it waits for room"
                 written += call.take()
                 call.room = 1
                 stream.on_drain()
@@ -214,7 +215,7 @@ def test_a_snapshot_waits_for_room_and_ends_with_the_hash_of_all(tmp_path: Path)
 def test_a_download_whose_client_has_gone_is_given_up_and_leaves_no_file(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_api(tmp_path) as api:
-            await put(api, value=bytes(100_000))
+            await put(api, value=bytes(1_200_000))
             call = FakeCall(room=1)
             stream = api.maintenance.snapshot(call)
             stream.on_message(b"")
@@ -223,7 +224,7 @@ def test_a_download_whose_client_has_gone_is_given_up_and_leaves_no_file(tmp_pat
             stream.on_close(8)
             await until(lambda: not api.server.tasks._tasks)
 
-            assert len(call.written) == 1 and call.status is None
+            assert len(call.written) <= QUEUED_BLOBS and call.status is None
             assert list((config_of(api.server).member_path / "snap").iterdir()) == []
 
     run(scenario())

@@ -112,9 +112,9 @@ def test_unsorted_input_is_refused() -> None:
         writer.add_bucket(b"auth", [])
 
 
-def test_pages_are_filled_to_nine_tenths(tmp_path: Path) -> None:
+def test_pages_are_filled_completely(tmp_path: Path) -> None:
     items = [(b"%017d" % number, bytes(300)) for number in range(10_000)]
     size = write(tmp_path / "db", {b"key": items})
     payload = 10_000 * (16 + 17 + 300)
-    assert 0.8 < payload / size < 0.92
+    assert 0.92 < payload / size
     assert HEADER_BYTES == 16
