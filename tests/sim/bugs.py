@@ -181,7 +181,7 @@ BUGS: dict[str, Bug] = {
     "a write counts as durable before it is synced": Bug(Faults(skips_sync=True)),
     "a promise leaves before what it promises is on disk": Bug(patch=Patch(RaftNode, "take_effects", promise_at_once)),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=320),
+    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=408),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
@@ -189,10 +189,10 @@ BUGS: dict[str, Bug] = {
     "a put is acknowledged before it is committed": Bug(Faults(acknowledges_early=True)),
     "a member alone tells before its disk holds it": Bug(patch=Patch(WriteQueue, "sync", tell_unsynced), world=alone),
     "a commit is noted of entries that a waiting write replaces": Bug(
-        patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=110
+        patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=30
     ),
     "a hard state goes back behind a commit that was noted": Bug(
-        patch=Patch(Encoder, "encode", note_older_commit), world=stopping, first=41
+        patch=Patch(Encoder, "encode", note_older_commit), world=stopping, first=12
     ),
     "a last write that lost its first sectors is refused": Bug(
         patch=Patch(Segment, "_has_later_write", refuse_any_hole), world=torn_wide
@@ -214,6 +214,6 @@ BUGS: dict[str, Bug] = {
     "keys of v2 clients expire by each member's own clock": Bug(
         patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
     ),
-    "a read sees half of a deletion": Bug(patch=Patch(store_reads, "bound_of", ignore_deletion)),
+    "a read sees half of a deletion": Bug(patch=Patch(store_reads, "bound_of", ignore_deletion), first=45),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
 } | SERVER_BUGS

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.server.snapshot.scratch import ScratchFolder
+from etcdkit.state.mvcc.range_query import SLICE_KVS
 from etcdkit.transport.peer import PeerNetwork
 from etcdkit.transport.peer.receiver import Receiver
 
@@ -31,3 +32,4 @@ class Environment:
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger
+    slice_kvs: int = SLICE_KVS  # keys that long work takes in one turn

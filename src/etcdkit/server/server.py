@@ -33,6 +33,7 @@ from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.consensus.heartbeat_delay import HeartbeatDelay
+from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.raft_settings import make_raft_config
@@ -78,7 +79,7 @@ FRAGMENT_OVERHEAD_BYTES: Final = 512 * 1024
 
 
 class Server:
-    """See the top of the file. Implements `consensus.loop.LoopListener`."""
+    """See the top of the file. Implements `consensus.interfaces.LoopListener`."""
 
     def __init__(
         self,
@@ -145,16 +146,7 @@ class Server:
             slow_seconds=settings.warning_apply_duration_seconds,
             log=self.log,
         )
-        self.raft_loop = RaftLoop(
-            loop=environment.loop,
-            raft=self.raft,
-            wal=recovered.wal,
-            disk=environment.disk,
-            applier=self.state.applier,
-            backend=self.backend,
-            apply_times=self.apply_times,
-            stopwatch=environment.stopwatch,
-        )
+        self.raft_loop = self._build_raft_loop(environment.loop, self.state.applier)
         self.tasks = TaskOwner(on_failure=self.raft_loop.fail)
         self._periodic = PeriodicTasks(environment.loop, self.raft_loop.fail, self.pauses)
         self.heartbeat_delay = HeartbeatDelay(
@@ -166,6 +158,19 @@ class Server:
             log=self.log,
         )
         self._build_peers(raft_storage)
+
+    def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
+        """The simulator wraps both arguments, to observe entries and to let them take time."""
+        return RaftLoop(
+            loop=loop,
+            raft=self.raft,
+            wal=self.recovered.wal,
+            disk=self.environment.disk,
+            applier=applier,
+            backend=self.backend,
+            apply_times=self.apply_times,
+            stopwatch=self.environment.stopwatch,
+        )
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
         """Return raft's settings as they are; the simulator lowers some limits."""

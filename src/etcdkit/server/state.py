@@ -41,7 +41,9 @@ def build_state(
         are_checkpoints_persisted=settings.enable_lease_checkpoint_persist,
         on_granted=on_granted,
     )
-    store = Store(backend, lessor, are_compactions_hashed=settings.compact_hash_check_enabled)
+    store = Store(
+        backend, lessor, are_compactions_hashed=settings.compact_hash_check_enabled, slice_kvs=environment.slice_kvs
+    )
     store.restore()
     lessor.bind(store)
     log_info(log, "kvstore restored", current_rev=store.current_revision)

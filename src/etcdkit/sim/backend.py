@@ -262,6 +262,9 @@ class VirtualBackend:
         """The disk finishes no commit before `time`."""
         self._hangs_until = time
 
+    def is_disk_busy(self) -> bool:
+        return self.is_congested()
+
     def is_congested(self) -> bool:
         return self.is_committing and self.database.mark >= self._congested_steps
 

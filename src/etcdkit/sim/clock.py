@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import heapq
 import inspect
+import math
 from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
@@ -62,7 +63,7 @@ class Schedule:
     def call_at(self, time: float, callback: Callable[..., object], *args: Any) -> ScheduledCall:
         self._asked += 1
         event = ScheduledCall(callback, args)
-        heapq.heappush(self._events, (max(time, self.now), self._asked, event))
+        heapq.heappush(self._events, (time if time > self.now else self.now, self._asked, event))
         return event
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: Any) -> ScheduledCall:
@@ -75,27 +76,27 @@ class Schedule:
 
     def step(self) -> bool:
         """Run the next event; return False if there is none."""
-        if not self._drop_cancelled():
-            return False
-        self.now, _, event = heapq.heappop(self._events)
-        self.number += 1
-        event.callback(*event.args)
-        if self._failure is not None:
-            raise self._failure
-        return True
+        return self._run(math.inf, lambda: True)
 
-    def _drop_cancelled(self) -> bool:
-        """Remove cancelled events from the front of the queue; return whether an event is left."""
-        while self._events and self._events[0][2].is_cancelled:
-            heapq.heappop(self._events)
-        return bool(self._events)
+    def _run(self, time: float, stop: Callable[[], bool] | None) -> bool:
+        events = self._events
+        while events and events[0][0] <= time:
+            due, _, event = heapq.heappop(events)
+            if event.is_cancelled:
+                continue
+            self.now = due
+            self.number += 1
+            event.callback(*event.args)
+            if self._failure is not None:
+                raise self._failure
+            if stop is not None and stop():
+                return True
+        return False
 
     def run_until(self, time: float, stop: Callable[[], bool] | None = None) -> bool:
         """Run the events up to `time`, or until `stop` returns True; return whether it did."""
-        while self._drop_cancelled() and self._events[0][0] <= time:
-            self.step()
-            if stop is not None and stop():
-                return True
+        if self._run(time, stop):
+            return True
         self.now = max(self.now, time)
         return False
 

@@ -37,6 +37,7 @@ from etcdkit.sim.wal import VirtualSnapshotter, VirtualWal
 from etcdkit.sim.watches import WatchStreams
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.mvcc.range_query import SLICE_KVS
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store
@@ -87,13 +88,15 @@ class SimulatedProcess:
         environment = Environment(
             loop=as_any(self.loop),
             wall_ns=context.schedule.wall_ns,
-            stopwatch=lambda: self.wal.spent_seconds,
+            stopwatch=lambda: self.wal.spent_seconds + self.server.applier.spent_seconds,
             random=random.Random(self._rng.random()),
             disk=as_any(self.disk_queue),
             scratch=as_any(self.disk),
             connect=self._connect,
             fetch=partial(context.http.fetch, self.member_id, self.loop),
             log=SILENT_LOG,
+            # With 1, the few keys of a run need many slices. Members must agree, however they slice their work.
+            slice_kvs=self._rng.choice((1, 1, SLICE_KVS)),
         )
         self.server = ObservedServer(
             context,

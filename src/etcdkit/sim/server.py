@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
@@ -9,6 +10,8 @@ from typing import Any, Final
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
 from etcdkit.server.bootstrap.recover import Recovered
+from etcdkit.server.consensus.interfaces import EntryApplier
+from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.settings import ServerSettings
@@ -17,21 +20,20 @@ from etcdkit.sim.applier import ReportingApplier
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
-from etcdkit.state.mvcc.store import Store
 
-# The time of one slice of a deletion, about as in production.
+# The time of one slice of applying, about as in production.
 SLICE_SECONDS: Final = 0.004
 
 
 class SlowSlices:
-    """The event loop of a raft loop: slices of a deletion take time, so that requests and crashes come between them."""
+    """The event loop of a raft loop: slices of applying take time, so that requests and crashes come between them."""
 
-    def __init__(self, loop: ProcessLoop, store: Store) -> None:
-        self._store = store
+    def __init__(self, loop: ProcessLoop, applier: ReportingApplier) -> None:
+        self._applier = applier
         self.time, self.call_later = loop.time, loop.call_later
 
     def call_soon(self, callback: Callable[..., object], *args: Any) -> Any:
-        return self.call_later(SLICE_SECONDS if self._store.is_deleting else 0.0, callback, *args)
+        return self.call_later(SLICE_SECONDS if self._applier.is_in_turn else 0.0, callback, *args)
 
 
 class FailedMember(Exception):
@@ -53,11 +55,10 @@ class ObservedServer(Server):
         self._context = context
         super().__init__(environment, settings, recovered, as_any(backend), compactor)
         self.raft_core = self.raft._raft
-        self.applier = ReportingApplier(self.state.applier, context.history, self.member_id, backend)
-        self.raft_loop._applier = self.applier
-        self.raft_loop._loop = as_any(SlowSlices(as_any(environment.loop), self.store))
-        self.store.txn_keys_at_once = -1  # all transactions are split over several turns, between other work
-        self.store.txn_slice_kvs = 1  # and so are deletions of ranges and leases
+
+    def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
+        self.applier = ReportingApplier(applier, self._context.history, self.member_id, as_any(self.backend))
+        return super()._build_raft_loop(as_any(SlowSlices(as_any(loop), self.applier)), self.applier)
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
         """Make raft's limits so small that a short run reaches them."""
@@ -71,7 +72,7 @@ class ObservedServer(Server):
         )
 
     def after_turn(self, applied_index: int) -> None:
-        self.applier.report()  # clients may have their results by now
+        self.applier.end_turn()
         super().after_turn(applied_index)
         history = self._context.history
         self.raft._node.check_invariants()

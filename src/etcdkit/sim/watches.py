@@ -9,6 +9,7 @@ from typing import Final
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.server import Server
 from etcdkit.sim.clock import ProcessLoop
+from etcdkit.sim.server import SLICE_SECONDS
 from etcdkit.state.watch.response import Fanout
 
 # Longest pause between two steps for unsynced watchers.
@@ -79,7 +80,8 @@ class WatchStreams:
                         self._on_watch(self._streams[own_stream], rpc_pb2.WatchResponse.FromString(data))
         if watches.has_work and not self._is_step_due:
             self._is_step_due = True
-            self._loop.call_later(STEP_SECONDS_MAX * self._rng.random(), self._step)
+            seconds = SLICE_SECONDS if self._server.store.unsent_revisions else STEP_SECONDS_MAX
+            self._loop.call_later(seconds * self._rng.random(), self._step)
 
     def _step(self) -> None:
         self._is_step_due = False

@@ -9,7 +9,7 @@ from typing import Any
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.pb.rpc_pb2 import PutRequest
-from etcdkit.server.consensus.loop import MessageSender
+from etcdkit.server.consensus.interfaces import MessageSender
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_ALONE_MAX
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request import proposal as kinds
@@ -20,7 +20,7 @@ MANY = INLINE_PROPOSALS_ALONE_MAX + 1  # so many are written on the disk thread
 
 
 class LoopRecorder:
-    """Implements `Requests` and `LoopListener` of `consensus.loop`."""
+    """Implements `Requests` and `LoopListener` of `consensus.interfaces`."""
 
     def __init__(self, member: MemberOnDisk) -> None:
         self.member = member

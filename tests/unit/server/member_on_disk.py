@@ -142,7 +142,7 @@ async def open_member(
     directory: Path,
     *,
     identity: Identity = IDENTITY,
-    stopwatch: Callable[[], float] = time.perf_counter,
+    stopwatch: Callable[[], float] = lambda: 0.0,
     wall_ns: Callable[[], int] = time.time_ns,
     is_started: bool = True,
     listener: ApiListener | None = None,

@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import Entry
 from etcdkit.sim.applier import ReportingApplier
-from etcdkit.sim.requests import Put, Txn
+from etcdkit.sim.requests import Delete, Put, Txn
 from etcdkit.sim.server import FailedMember
 from etcdkit.state.apply.applier import Result
 from tests.unit.sim.worlds import CALM, Asker, make_cluster, wait_for_leader
@@ -35,14 +35,17 @@ def test_raft_gets_limits_that_a_short_run_reaches() -> None:
 
 
 def test_a_transaction_takes_several_turns() -> None:
-    """So other work may come in between, whatever the transaction's size."""
+    """So other work may come in between, although a run has few keys."""
     cluster = make_cluster()
-    leader = cluster.processes[wait_for_leader(cluster)]
+    wait_for_leader(cluster)
     cluster.schedule.run_until(cluster.schedule.now + 1.0)
-    counting = CountingApplier(leader.server.applier)
-    leader.server.raft_loop._applier = counting
-    operation = Asker(cluster).ask(leader.member_id, Txn((), (Put(b"a", b"1"), Put(b"b", b"2")), ()))
-    assert operation.revision == 2 and len(counting.indexes) > 1 and len(set(counting.indexes)) == 1
+    member = min(cluster.processes.values(), key=lambda process: process.server.store.slice_kvs)
+    asker = Asker(cluster)
+    asker.ask(member.member_id, Put(b"a", b"1"))
+    counting = CountingApplier(member.server.applier)
+    member.server.raft_loop._applier = counting
+    operation = asker.ask(member.member_id, Txn((), (Delete(b"a", b"b"), Put(b"b", b"2")), ()))
+    assert operation.revision == 3 and len(counting.indexes) > 1 and len(set(counting.indexes)) == 1
 
 
 def test_two_leaders_of_one_term_end_the_run() -> None:

@@ -8,7 +8,7 @@ share one write and one fdatasync; `write_queue` decides where it runs. While th
 are collected for batch n+1.
 
 An entry that takes long to apply (it reads or deletes many keys) gets a slice of each turn. Later entries wait;
-messages, serializable reads and watches continue.
+messages, serializable reads and watches continue. Many entries are spread over turns in the same way.
 
 Any error of the disk or of apply stops the member: `on_failure` is called once, and nothing is acknowledged afterwards.
 """
@@ -19,7 +19,7 @@ import asyncio
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
@@ -28,6 +28,14 @@ from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Apply, Effects, Write
+from etcdkit.server.consensus.interfaces import (
+    EntryApplier,
+    LoopListener,
+    MessageSender,
+    Requests,
+    SnapshotExchange,
+    Stopwatch,
+)
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.waiting_proposals import WaitingProposals
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_MAX, Commits, WriteAheadLog, WriteQueue
@@ -40,74 +48,13 @@ from etcdkit.state.request.proposal import Proposal
 COMMIT_TOLD_SECONDS: Final = 0.001
 # The time per turn for filling a backend commit; 10,000 items take about 2 ms in all.
 BACKEND_SECONDS_PER_TURN: Final = 0.001
+# After this time of applying, the remaining entries wait for the next turn.
+APPLY_SECONDS_PER_TURN: Final = 0.005
+# But not this member's proposals up to this size. To receive them took longer than to apply them will, and their
+# responses share writes to sockets: to split them cost a sixth of the throughput.
+SMALL_PROPOSAL_BYTES: Final = 1024
 # A timer is needed: while the backend is congested, there may be no other event that starts a turn.
 CONGESTION_POLL_SECONDS: Final = 0.005
-
-
-class Requests(Protocol):
-    """The requests that wait for raft. `server.requests.service` implements it."""
-
-    def on_results(self, results: list[tuple[int, Result | None]]) -> None:
-        """Requests were applied: (request id, response to the proposer)."""
-
-    def close_read_round(self) -> bytes | None:
-        """Begin a ReadIndex round for the reads that wait. Return its context, or None if no read waits."""
-
-    def on_reads_confirmed(self, context: bytes, index: int) -> None:
-        """Reads of the round `context` may be answered once `index` is applied."""
-
-
-class LoopListener(Protocol):
-    """The owner of the raft loop: `server.server`."""
-
-    def after_turn(self, applied_index: int) -> None:
-        """All entries that can be applied now are applied."""
-
-    def on_leader_change(self, leader_id: int, *, is_self: bool) -> None: ...
-
-    def on_conf_change(self, entry: Entry) -> None: ...
-
-    def on_pause(self, work: str, seconds: float) -> None:
-        """A turn was long, because of `work`."""
-
-    def on_failure(self, error: BaseException) -> None: ...
-
-
-class EntryApplier(Protocol):
-    """Applies committed entries to the state machine."""
-
-    def apply_entry(self, entry: Entry, /) -> tuple[int, Result | None] | None:
-        """Apply one normal entry; return its request id and the response to its proposer.
-
-        None: the entry is not finished; call again with the same entry in the next turn.
-        """
-
-
-class MessageSender(Protocol):
-    """The way to the other members."""
-
-    def send(self, messages: list[Message], /) -> None:
-        """Send without waiting. A message that cannot be sent now is dropped and reported."""
-
-
-class SnapshotExchange(Protocol):
-    """Sends snapshots, and installs received ones. `server.snapshot.snapshots` implements it."""
-
-    def send(self, message: Message, /) -> None:
-        """Send the state to a follower whose log is too far behind; `message` is raft's MsgSnap."""
-
-    def install(self, write: Write, done: Callable[[], None], /) -> None:
-        """Replace the state by the snapshot of `write`; when it and the hard state are durable, call `done`."""
-
-
-class Stopwatch(Protocol):
-    """Measures how long entries take to apply, and logs slow ones."""
-
-    def note(self, is_good: bool, seconds: float, /) -> bool:
-        """Record the time of the last applied entry; return whether it was slow."""
-
-    def tell(self, entry: Entry, result: Result | None, seconds: float, /) -> None:
-        """Log the slow entry."""
 
 
 class RaftLoop:
@@ -151,7 +98,9 @@ class RaftLoop:
         self._tells_later = False  # Invariant: a timer is set while _commits_to_tell is not empty.
         self._to_apply: deque[Apply] = deque()
         self._unfinished_began = -1.0  # start time of the first entry of _to_apply; negative: not started
-        self._is_slice_taken = False  # an entry that takes several turns had its slice in this turn
+        self._is_slice_taken = False  # nothing more is applied in this turn
+        self._apply_seconds = 0.0  # in this turn
+        self._has_postponed = False  # the last turn had no time for all entries
         self._is_scheduled = False
         self._wants_campaign = False
         self._looks_again = False  # a timer is set to check whether the backend is still congested
@@ -272,7 +221,9 @@ class RaftLoop:
         raft, requests = self._raft, self._requests
         assert requests is not None
         if raft.leader_id:
-            if not (self._proposals.is_empty or self._writes.is_writing):
+            if self._has_postponed and raft.is_alone:
+                self.schedule()  # new proposals would wait behind those entries anyway, so let them share one sync
+            elif not (self._proposals.is_empty or self._writes.is_writing):
                 self._propose_waiting()
             while (context := requests.close_read_round()) is not None:
                 raft.read_index(context)
@@ -300,7 +251,9 @@ class RaftLoop:
         raft, listener = self._raft, self._listener
         assert listener is not None
         began = self._stopwatch()
-        self._is_slice_taken = False
+        self._is_slice_taken = self._has_postponed = False
+        self._apply_seconds = 0.0
+        waited = self._writes.inline_seconds
         if self._to_apply:  # left from an earlier turn. First, because raft returns more entries once these are applied
             self._apply_waiting()
         while True:
@@ -310,6 +263,7 @@ class RaftLoop:
             if not self._apply_waiting():
                 break
         self._writes.sync()
+        self._writes.start()  # the last job may have left writes waiting, and caused no effect
         if self._wants_campaign and raft.applied_index == raft.committed_index:
             self._wants_campaign = False
             raft.campaign()
@@ -323,7 +277,9 @@ class RaftLoop:
         self._poll_backend()
         ended = self._stopwatch()
         if ended - began > PAUSE_SECONDS:
-            listener.on_pause("log and apply", applied - began)
+            waited = self._writes.inline_seconds - waited
+            listener.on_pause("sync of the log", waited)
+            listener.on_pause("apply", applied - began - waited)
             listener.on_pause("answers and events", answered - applied)
             listener.on_pause("commit to the store", ended - answered)
 
@@ -437,7 +393,8 @@ class RaftLoop:
     def _apply_waiting(self) -> bool:
         """Apply queued entries, unless the backend is congested; return whether any were applied."""
         count = len(self._to_apply)
-        while self._to_apply and not self._is_slice_taken:
+        # A snapshot replaces these entries, and raft has its members already: an older change of them must not follow.
+        while self._to_apply and not (self._is_slice_taken or self._raft.has_snapshot_pending):
             if self._backend.is_congested():
                 if not self._looks_again:
                     self._looks_again = True
@@ -456,10 +413,15 @@ class RaftLoop:
         results: list[tuple[int, Result | None]] = []
         apply_entry, append = self._applier.apply_entry, results.append
         times = self._apply_times
-        began = self._stopwatch() if times is not None else 0.0
+        began = ended = first = self._stopwatch()
+        give_back_at = first + APPLY_SECONDS_PER_TURN - self._apply_seconds
         if self._unfinished_began >= 0.0:
             began, self._unfinished_began = self._unfinished_began, -1.0
         for entry in apply.entries:
+            if ended > give_back_at and (entry.request is None or len(entry.data) > SMALL_PROPOSAL_BYTES):
+                self._has_postponed = True
+                apply = self._put_back(apply, entry)
+                break
             if entry.type == ENTRY_NORMAL:
                 outcome = apply_entry(entry)
                 if outcome is None:
@@ -467,18 +429,18 @@ class RaftLoop:
                     apply = self._put_back(apply, entry)
                     break
                 append(outcome)
+                ended = self._stopwatch()
                 if times is not None:
-                    ended = self._stopwatch()
                     result = outcome[1]
                     is_good = not isinstance(result, EtcdError) or isinstance(result, Compacted)
                     if times.note(is_good, ended - began):
                         times.tell(entry, result, ended - began)
-                    began = ended
             else:
                 self._writes.sync()
                 self._listener.on_conf_change(entry)
-                if times is not None:
-                    began = self._stopwatch()
+                ended = self._stopwatch()
+            began = ended
+        self._apply_seconds += ended - first
         self._writes.sync()
         if apply.entries:
             self._raft.applied(apply)

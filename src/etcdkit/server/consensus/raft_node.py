@@ -83,6 +83,11 @@ class RaftNode:
         return self._raft.role == LEADER and self._raft.id not in self._raft.tracker.progress
 
     @property
+    def has_snapshot_pending(self) -> bool:
+        """Whether raft has accepted a leader's snapshot that is not installed yet."""
+        return self._raft.log.has_snapshot_pending()
+
+    @property
     def is_learner(self) -> bool:
         return self._raft.is_learner
 

@@ -19,6 +19,9 @@ from etcdkit.raft.storage import MemoryStorage
 HEARTBEAT_TICKS: Final = 1
 # etcd's default: an election timeout of 1000 ms, with ticks of 100 ms.
 ELECTION_TICKS: Final = 10
+# Entries on their way to one follower. Etcd allows 512 MiB, but both sides encode what is in flight in one turn. Linux
+# keeps no more than this of a TCP connection in flight anyway, by default.
+INFLIGHT_BYTES_MAX: Final = 4 << 20
 
 
 def make_raft_config(
@@ -43,6 +46,7 @@ def make_raft_config(
         # A new commit index alone causes neither a write nor a response: see the rules in server.consensus.raft_node.
         write_bare_commits=False,
         answer_bare_commits=False,
+        max_inflight_bytes=INFLIGHT_BYTES_MAX,
         check_quorum=True,
         pre_vote=pre_vote,
     )

@@ -2,7 +2,8 @@
 
 While the disk thread syncs one batch, further writes wait here, and become the next batch. If only a few proposals wait
 and the thread is idle, the sync runs on the event loop: with a fast disk, a switch to another thread and back takes
-longer than the sync.
+longer than the sync. What may take long never runs on the loop: a large write, the cut of a segment, or a sync while
+the store is copied.
 
 The only member of a cluster applies such a write before it is synced: write, apply, sync, then respond. This is safe
 because nothing outside this turn sees data that is not durable yet: there are no messages to send, the backend begins
@@ -14,33 +15,37 @@ A snapshot from a leader is one long write. Later writes wait until it is instal
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, Protocol
+from typing import Final, Protocol
 
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.storage.wal.encoder import WalBatch
 
 # For more than two proposals, the disk thread is faster in spite of its latency (measured).
 INLINE_PROPOSALS_MAX: Final = 2
 # The only member of a cluster applies while the disk works, so the loop waits little for the sync. The disk thread
 # costs more: to get the interpreter lock back, it interrupts the loop about 20 times in each write (measured).
 INLINE_PROPOSALS_ALONE_MAX: Final = 128
+INLINE_BYTES_MAX: Final = 1 << 20
+# Writes are encoded on the loop. A job takes no further writes once it has so many entries: about 5 ms.
+JOB_ENTRIES_MAX: Final = 4000
 
 
 class WriteAheadLog(Protocol):
-    """The WAL. The queue does not look into what `encode` returns; it persists these batches in the same order."""
+    """The WAL. The queue persists batches in the order in which they were encoded."""
 
-    def encode(self, entries: list[Entry], hard_state: HardState | None, /) -> Any: ...
+    def encode(self, entries: list[Entry], hard_state: HardState | None, /) -> WalBatch: ...
 
-    def persist(self, batch: Any, /) -> None:
+    def persist(self, batch: WalBatch, /) -> None:
         """Write and sync a batch. Runs on the disk thread or on the event loop. Raise StorageError."""
 
-    def write(self, batch: Any, /) -> None:
+    def write(self, batch: WalBatch, /) -> None:
         """The first half of `persist`: does not wait for the disk. `sync` must be the next call."""
 
-    def sync(self, batch: Any, /) -> None:
+    def sync(self, batch: WalBatch, /) -> None:
         """The second half of `persist`: make the last written batch durable."""
 
 
@@ -54,6 +59,8 @@ class Commits(Protocol):
     def has_work(self) -> bool: ...
 
     def is_congested(self) -> bool: ...
+
+    def is_disk_busy(self) -> bool: ...
 
     def fail(self, error: BaseException, /) -> None: ...
 
@@ -85,9 +92,10 @@ class WriteQueue:
         self._on_written = on_written
         self._waiting: list[Write] = []  # for the disk thread, in log order
         # A batch that is written but not synced: it may be applied, but not acknowledged. None between turns.
-        self._unsynced: Any = None
+        self._unsynced: WalBatch | None = None
         self._unsynced_seconds = 0.0  # how long its write blocked the loop
         self._sync_here = InlineSync()
+        self.inline_seconds = 0.0  # how long the loop has waited for the disk, in all
         self.is_writing = False  # the disk thread has a write, or a snapshot is being installed
 
     @property
@@ -102,17 +110,23 @@ class WriteQueue:
             self._write_inline(write)
 
     def start(self) -> None:
-        """Start the next write, if there is one: a snapshot alone, or all before the next snapshot as one job."""
+        """Start the next write, if there is one: a snapshot alone, or those before the next snapshot as one job."""
         waiting = self._waiting
         if not waiting or self.is_writing:
             return
-        self.is_writing = True
         if waiting[0].snapshot is not None:
+            self.is_writing = True
             self._install(waiting.pop(0))
             return
-        count = next((n for n, write in enumerate(waiting) if write.snapshot is not None), len(waiting))
+        count = entries = 0
+        while count < len(waiting) and waiting[count].snapshot is None and entries < JOB_ENTRIES_MAX:
+            entries += len(waiting[count].entries)
+            count += 1
         writes, self._waiting = waiting[:count], waiting[count:]
-        batches = [self._wal.encode(write.entries, write.hard_state) for write in merge_writes(writes)]
+        self._submit(writes, [self._wal.encode(write.entries, write.hard_state) for write in merge_writes(writes)])
+
+    def _submit(self, writes: list[Write], batches: list[WalBatch]) -> None:
+        self.is_writing = True
         job = WriteJob(self._wal, batches, self._stopwatch)
         self._disk.submit(job.run, lambda error: self._finish(writes, job, error))
 
@@ -127,7 +141,7 @@ class WriteQueue:
         started = self._stopwatch()
         self._wal.sync(self._unsynced)
         # The write may take long, too: if the disk's queue is full, it blocks.
-        self._sync_here.note_inline(self._stopwatch() - started + self._unsynced_seconds)
+        self._note_inline(self._stopwatch() - started + self._unsynced_seconds)
         self._unsynced = None
         self._backend.is_wal_unsynced = False
 
@@ -139,11 +153,15 @@ class WriteQueue:
             or write.snapshot is not None
             or not self._sync_here.is_allowed
             or not self._disk.is_idle
+            or self._backend.is_disk_busy()
         )
 
     def _write_inline(self, write: Write) -> None:
         if write.entries or write.hard_state is not None:
             batch = self._wal.encode(write.entries, write.hard_state)
+            if batch.cut is not None or len(batch.data) > INLINE_BYTES_MAX:
+                self._submit([write], [batch])
+                return
             started = self._stopwatch()
             if write.entries and self._raft.is_alone:
                 self._wal.write(batch)
@@ -152,8 +170,12 @@ class WriteQueue:
                 self._backend.is_wal_unsynced = True
             else:
                 self._wal.persist(batch)
-                self._sync_here.note_inline(self._stopwatch() - started)
+                self._note_inline(self._stopwatch() - started)
         self._raft.persisted(write)
+
+    def _note_inline(self, seconds: float) -> None:
+        self.inline_seconds += seconds
+        self._sync_here.note_inline(seconds)
 
     def _finish(self, writes: list[Write], job: WriteJob, error: BaseException | None) -> None:
         self.is_writing = False
@@ -164,7 +186,7 @@ class WriteQueue:
 class WriteJob:
     """Batches for the disk thread, and how long it takes to write them."""
 
-    def __init__(self, wal: WriteAheadLog, batches: list[Any], stopwatch: Callable[[], float]) -> None:
+    def __init__(self, wal: WriteAheadLog, batches: list[WalBatch], stopwatch: Callable[[], float]) -> None:
         self._wal = wal
         self._batches = batches
         self._stopwatch = stopwatch

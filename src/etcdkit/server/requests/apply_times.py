@@ -72,7 +72,7 @@ class ApplyTimes:
         self.slow_total = 0
 
     def note(self, is_good: bool, seconds: float) -> bool:
-        """Record the last applied entry; return whether to log it. See server.consensus.loop.Stopwatch."""
+        """Record the last applied entry; return whether to log it. See server.consensus.interfaces.Stopwatch."""
         self.add(self._applied.applied_kind, self._applied.applied_method, is_good, seconds)
         return seconds > self._slow_seconds or not is_good
 

@@ -69,7 +69,7 @@ NO_CALL: Final = 0
 
 
 class Service:
-    """The waiting requests of one member. Implements `server.consensus.loop.Requests`."""
+    """The waiting requests of one member. Implements `server.consensus.interfaces.Requests`."""
 
     def __init__(
         self,

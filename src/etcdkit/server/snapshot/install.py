@@ -13,8 +13,9 @@ Upstream: EtcdServer.applySnapshot, raftNode.start.
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from etcdkit.base.invariant import InvariantError, StorageError
@@ -79,11 +80,16 @@ class SnapshotInstaller:
         }
         log_info(self._log, "applying snapshot", **fields)
 
+        freeing: Iterator[None] = iter(())
+
         def restore(history: Restored | None) -> None:
+            nonlocal freeing
             # All in one step with the store: a read in between would find other content than its index says.
             self._state.restore(self._backend, snapshot, history)
             self._creator.restored(snapshot.index)
             self._on_restored()
+            if history is not None:
+                freeing = history.index.free_steps()  # the old keys by now
 
         path = Path(self._snapshotter.db_file_path(snapshot.index))
         job = self._backend.start_install(path, build_version, read_store, restore)
@@ -95,6 +101,8 @@ class SnapshotInstaller:
         except BaseException:
             job.cancel()
             raise
+        for _ in freeing:
+            await asyncio.sleep(0)
         log_info(self._log, "applied snapshot", **fields)
 
     def _make_durable(self, write: Write, snapshot: Snapshot) -> Callable[[], None]:

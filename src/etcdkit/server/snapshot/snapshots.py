@@ -23,7 +23,7 @@ from etcdkit.transport.peer import PeerNetwork
 
 
 class Snapshots:
-    """Implements `consensus.loop.SnapshotExchange`."""
+    """Implements `consensus.interfaces.SnapshotExchange`."""
 
     def __init__(
         self,

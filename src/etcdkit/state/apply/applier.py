@@ -12,6 +12,8 @@ Rules
   * An effect and the consistent index that counts it reach the disk in one transaction (etcd issue 13766).
   * An entry that reads or deletes many keys takes several calls. Before the last one it writes nothing to the backend,
     and the consistent index does not count it: a crash, or a leader's snapshot, may come in between.
+  * Such entries and compactions wait while the events of a large revision are encoded. Otherwise watchers that are up
+    to date could lose previous values, or be canceled.
 
 Upstream: server/etcdserver/apply.go.
 """
@@ -194,6 +196,8 @@ class Applier:
             steps = self._lessor.revoke_steps(proposal.request.ID)
         elif proposal.kind == kinds.DELETE_RANGE:
             steps = self._store.delete_range_steps(proposal.request)
+        elif proposal.kind == kinds.COMPACTION:
+            steps = self._store.compaction_steps(proposal.request)
         else:
             is_awaited = self.is_awaited(proposal.request_id)
             steps = self._store.txn_steps(proposal.request, is_awaited=is_awaited)
@@ -205,6 +209,8 @@ class Applier:
         if entry.index != unfinished.index:
             raise InvariantError(f"entry {entry.index} is to be applied while {unfinished.index} is not finished")
         self._term = self._backend.term  # of the last entry that is applied
+        if self._store.unsent_revisions:
+            return None
         result: Result | None = None
         try:
             next(unfinished.steps)
@@ -258,7 +264,8 @@ class Applier:
         if kind == kinds.LEASE_CHECKPOINT:
             return self._lessor.apply_checkpoint(request)
         if kind == kinds.COMPACTION:
-            return self._store.apply_compaction(request)
+            # In a later turn: first the watchers get the changes of this one.
+            return None if self._store.record_changes else self._store.apply_compaction(request)
         if kind == kinds.ALARM:
             return self._apply_alarm(request)
         if kind == kinds.RANGE:

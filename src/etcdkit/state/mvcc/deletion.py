@@ -1,4 +1,4 @@
-"""Deletions of many keys, in slices: those of a range, or of a lease. Readers see all of a deletion or nothing.
+"""Deletions of many keys, in slices: those of a range or a lease. Readers see all of a deletion or nothing.
 
     each slice       tombstones of the next revision go into the index; the keys are detached from their leases
     the last slice   all tombstones go into the backend, and their revision becomes the current one
@@ -33,31 +33,26 @@ if TYPE_CHECKING:
 class Deletion:
     """One deletion. With fewer than `slice_keys` keys it takes one slice."""
 
-    def __init__(self, store: Store, slice_keys: int) -> None:
+    def __init__(self, store: Store, slice_keys: int, first_sub_revision: int = 0) -> None:
+        """`first_sub_revision`: the number of changes that a transaction makes before this deletion."""
         self._store = store
         self._slice_keys = slice_keys
+        self._first_sub_revision = first_sub_revision
         self._tombstones: dict[bytes, bytes] = {}  # as the bucket `key` will have them
         self._value_bytes = 0
+        self._previous: list[bytes] = []  # the field `prev_kvs` of the answer
+        self._changes: list[Change] = []
 
     def range_steps(self, request: DeleteRangeRequest) -> Generator[None, None, Answer]:
         """Carry out a DeleteRangeRequest that has a `range_end`."""
         store = self._store
-        previous: list[bytes] = []
-        for known in store.index.walk(request.key, end_of(request.range_end), self._slice_keys):
-            records = store.index.find_records(known, None) if request.prev_kv else []
-            self._delete(known)
-            while records:
-                stored = read_records(store, records)
-                previous.append(b"".join([field_prefix(b"\x1a", len(kv)) + kv for kv in stored]))
-                records = records[len(stored) :]
-                if records:
-                    yield
-            if len(known) == self._slice_keys:
-                yield
-        yield from self._finish()
+        slices = store.index.walk(request.key, end_of(request.range_end), self._slice_keys)
+        yield from self.delete_steps(slices, request.prev_kv)
+        if store.record_changes:
+            yield from self.list_changes()
+        content = self.write()
         store.counters.deletes += 1
-        count = b"\x10" + encode_varint(len(self._tombstones)) if self._tombstones else b""
-        return Answer(store.current_revision, [count, *previous] if previous else count)
+        return Answer(store.finish_revision(), content if len(content) > 1 else b"".join(content))
 
     def keys_steps(self, keys: Iterable[bytes]) -> Generator[None, None, Answer]:
         """Delete those of `keys` that exist, in sorted order. All of them are read before the first is deleted."""
@@ -68,13 +63,45 @@ class Deletion:
             if len(run) == self._slice_keys:
                 yield
         ordered = iter(merge(*runs))
-        while part := list(islice(ordered, self._slice_keys)):
-            self._delete(part)
-            if len(part) == self._slice_keys:
-                yield
-        yield from self._finish()
+        yield from self.delete_steps(iter(lambda: list(islice(ordered, self._slice_keys)), []), False)
+        if self._store.record_changes:
+            yield from self.list_changes()
+        self.write()
         self._store.counters.deletes += len(self._tombstones)
-        return Answer(self._store.current_revision, b"")
+        return Answer(self._store.finish_revision(), b"")
+
+    # -- the three parts; a transaction calls them itself
+
+    def delete_steps(self, slices: Iterable[list[bytes]], wants_previous: bool) -> Generator[None, None, None]:
+        """Put the tombstones into the index."""
+        store = self._store
+        for keys in slices:
+            records = store.index.find_records(keys, None) if wants_previous else []
+            self._delete(keys)
+            while records:
+                stored = read_records(store, records)
+                self._previous.append(b"".join([field_prefix(b"\x1a", len(kv)) + kv for kv in stored]))
+                records = records[len(stored) :]
+                if records:
+                    yield
+            if len(keys) == self._slice_keys:
+                yield
+
+    def list_changes(self) -> Generator[None, None, None]:
+        """Make the changes for watchers. Decide last whether they are needed: a watcher may arrive at any time."""
+        revision = self._store.current_revision + 1
+        for stored in self._tombstones.values():
+            self._changes.append(Change(key_of(stored), delete_event(stored, revision), True, revision))
+            if len(self._changes) % self._slice_keys == 0:
+                yield
+
+    def write(self) -> list[bytes]:
+        """Put the tombstones into the backend; return the answer's content. The revision must end in the same turn."""
+        if not self._tombstones:
+            return []
+        self._store.backend.put_many(KEY, self._tombstones, self._value_bytes)
+        self._store.finish_deletion(len(self._tombstones), self._changes)
+        return [b"\x10" + encode_varint(len(self._tombstones)), *self._previous]
 
     def _delete(self, keys: list[bytes]) -> None:
         store = self._store
@@ -82,20 +109,5 @@ class Deletion:
             if store.index.get(key) is not None:
                 store.is_deleting = True
                 stored = encode_tombstone(key)
-                self._tombstones[store.add_tombstone(key, len(self._tombstones))] = stored
+                self._tombstones[store.add_tombstone(key, self._first_sub_revision + len(self._tombstones))] = stored
                 self._value_bytes += len(stored)
-
-    def _finish(self) -> Generator[None, None, None]:
-        store = self._store
-        if not self._tombstones:
-            return
-        revision = store.current_revision + 1
-        changes: list[Change] = []
-        # Not earlier: the first watcher may have come in between.
-        if store.record_changes:
-            for stored in self._tombstones.values():
-                changes.append(Change(key_of(stored), delete_event(stored, revision), True, revision))
-                if len(changes) % self._slice_keys == 0:
-                    yield
-        store.backend.put_many(KEY, self._tombstones, self._value_bytes)
-        store.finish_deletion(changes)

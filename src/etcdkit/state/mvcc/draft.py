@@ -50,7 +50,10 @@ class Draft:
     def delete(self, request: DeleteRangeRequest) -> Generator[None, None, list[bytes]]:
         """Return the keys that a delete will find, and record that they are deleted."""
         keys = yield from self._find_keys(request.key, request.range_end)
-        self._changed.update(dict.fromkeys(keys))
+        for count, key in enumerate(keys, 1):
+            self._changed[key] = None
+            if count % self._slice_kvs == 0:
+                yield
         self.writes += 1
         return keys
 
@@ -84,10 +87,12 @@ class Draft:
         found: list[bytes] = [own for own in self._changes_in(key, range_end) if changed[own] is not None]
         if not range_end:
             return found or ([key] if key not in changed and index.get(key) is not None else [])
+        has_own = bool(found)
         for keys in index.walk(key, end_of(range_end), self._slice_kvs):
             found += [known for known in keys if known not in changed and not index.is_deleted(known)]
             yield
-        found.sort()  # two sorted runs: quick
+        if has_own:
+            found.sort()  # two sorted runs: quick
         return found
 
     def _read_kvs(self, keys: list[bytes]) -> Generator[None, None, list[bytes]]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.mvcc.key_history import main_of
 from etcdkit.state.mvcc.key_value import delete_event, key_of
@@ -24,6 +26,34 @@ def read_changes(backend: BucketStore, start: int, end: int, limit: int) -> tupl
     if whole:
         return _changes(whole), torn
     return _changes(backend.scan(KEY, encode_revision(torn, 0), encode_revision(torn + 1, 0))), torn + 1
+
+
+def find_change(backend: BucketStore, revision: int, sub_revision: int) -> tuple[bytes, bytes] | None:
+    """Return key and value of a put or tombstone in the backend, or None."""
+    start = encode_revision(revision, sub_revision)
+    for key in (start + b"t", start):
+        if (stored := backend.get(KEY, key)) is not None:
+            return key, stored
+    return None
+
+
+def read_slices(backend: BucketStore, revision: int, count: int) -> Iterator[list[Change]]:
+    """Yield the changes of one revision, `count` at a time."""
+    # One by one, because each scan sorts all writes that wait for a commit.
+    items: list[tuple[bytes, bytes]] = []
+    sub_revision = 0
+    while (item := find_change(backend, revision, sub_revision)) is not None:
+        items.append(item)
+        sub_revision += 1
+        if len(items) == count:
+            yield _changes(items)
+            items = []
+    yield _changes(items)
+    # That was the end, or a gap that a compaction at this revision has left.
+    start, end = encode_revision(revision, sub_revision), encode_revision(revision + 1, 0)
+    while items := backend.scan(KEY, start, end, count):
+        yield _changes(items)
+        start = items[-1][0] + b"\0"
 
 
 def _changes(items: list[tuple[bytes, bytes]]) -> list[Change]:

@@ -218,12 +218,29 @@ class Index:
 
     # -- restart
 
-    def load(self, histories: list[Shard], revision: int) -> None:
-        """Take over the histories that were read from disk; `revision` is the newest in them."""
+    def load(self, histories: list[Shard], dead: list[list[bytes]], revision: int) -> None:
+        """Take over what was read from disk: `dead` has the deleted keys of each shard, `revision` is the newest."""
         self.created, self.deleted = RecentKeys(revision), RecentKeys(revision)
         self.histories = histories
-        self.order = KeyOrder([key for shard in histories for key in shard])
-        self.dead = KeyOrder([key for shard in histories for key in shard if key_history.is_deleted(shard[key])])
+        self.order = KeyOrder(histories)
+        self.dead = KeyOrder(dead)
+
+    def swap(self, other: Index) -> None:
+        """Exchange the content with another index. Walks in progress continue in the new content."""
+        self.histories, other.histories = other.histories, self.histories
+        self.order, other.order = other.order, self.order
+        self.dead, other.dead = other.dead, self.dead
+        self.created, other.created = other.created, self.created
+        self.deleted, other.deleted = other.deleted, self.deleted
+
+    def free_steps(self) -> Iterator[None]:
+        """Free the memory of an index that is no longer used, yielding between slices."""
+        for shard in self.histories:
+            if len(shard) > WALK_KEYS:
+                yield None
+            shard.clear()
+        yield from self.dead.clear_steps()
+        yield from self.order.clear_steps()
 
     def check_invariants(self) -> None:
         """Raise InvariantError if the rules do not hold. Walks everything: for tests."""

@@ -1,80 +1,165 @@
-"""Keys in sorted order: a sorted list, and a set of new keys that are not sorted in yet.
+"""Keys in sorted order: a B+ tree of two levels, in which no step takes long, however many keys there are.
 
-    pending   {k9, k2}            a set: adding costs 0.1 us
-    sorted    [k1 k3 k4 ... ]     adding costs 2 us in a million keys: most of it cache misses
+    bounds             k4            k8
+    leaves    [k1 k3]  |  [k5 k6 k7] |  [k8 k9]
 
 Rules
-  * A key is in `pending` or in `sorted`, never in both.
-  * An ordered read first moves the pending keys into the list (`settle`). PENDING_MAX bounds how long that takes.
+  * There is one leaf more than bounds. Leaf n has the keys from bound n-1 up to, and without, bound n.
+  * Only the first leaf may be empty.
+  * New keys are `pending` until there are many, or until the order is needed: a sorted batch has fewer cache misses.
+
+Why not `sortedcontainers`: docs/decisions/0013-pauses.md.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import ctypes
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Collection, Iterator, Sequence
 from itertools import islice
-from typing import Any, Final
+from time import sleep
+from typing import Final
 
-from sortedcontainers import SortedList
+from etcdkit.base.invariant import InvariantError
 
-# To move this many keys into a list of a million takes about a millisecond. More at a time would not be cheaper.
+# To insert so many keys into a million takes about a millisecond.
 PENDING_MAX: Final = 512
+# A longer leaf is split.
+LEAF_KEYS_MAX: Final = 1024
+# While keys are loaded, other threads may run after so many: some milliseconds.
+LOAD_KEYS: Final = 4096
 
 
 class KeyOrder:
     """A sorted set of keys."""
 
-    __slots__ = ("_sorted", "_pending")
+    __slots__ = ("_bounds", "_leaves", "_pending", "_count")
 
-    def __init__(self, keys: Iterable[bytes] = ()) -> None:
-        self._sorted: Any = SortedList(keys)
-        self._pending: set[bytes] = set()
+    def __init__(self, parts: Sequence[Collection[bytes]] = ()) -> None:
+        """Begin with the keys of all `parts`. It may run on a thread: it never keeps the interpreter lock for long."""
+        self._bounds: list[bytes] = []
+        self._leaves = [_untracked([])]
+        self._pending: list[bytes] = []
+        self._count = 0
+        for run in _sorted_runs(parts):
+            for at in range(0, len(run), LEAF_KEYS_MAX):
+                self._bounds.append(run[at])
+                self._leaves.append(_untracked(run[at : at + LEAF_KEYS_MAX]))
+            self._count += len(run)
 
     def __len__(self) -> int:
-        return len(self._sorted) + len(self._pending)
+        return self._count
 
     def add(self, key: bytes) -> None:
         """Add a new key."""
-        pending = self._pending
-        pending.add(key)
-        if len(pending) >= PENDING_MAX:
-            self.settle()
+        self._pending.append(key)
+        self._count += 1
+        if len(self._pending) >= PENDING_MAX:
+            self._settle()
+
+    def _settle(self) -> None:
+        for key in sorted(self._pending):
+            self._insert(key)
+        self._pending.clear()
+
+    def _insert(self, key: bytes) -> None:
+        number = bisect_right(self._bounds, key)
+        leaf = self._leaves[number]
+        insort(leaf, key)
+        if len(leaf) > LEAF_KEYS_MAX:
+            half = len(leaf) // 2
+            self._bounds.insert(number, leaf[half])
+            self._leaves.insert(number + 1, _untracked(leaf[half:]))
+            del leaf[half:]
 
     def remove(self, key: bytes) -> None:
         """Remove a known key."""
-        if key in self._pending:
-            self._pending.remove(key)
-        else:
-            self._sorted.remove(key)
+        number, at = self._find(key)
+        leaf = self._leaves[number]
+        if at == len(leaf) or leaf[at] != key:
+            raise InvariantError(f"removing {key!r}, which is not in the index")
+        del leaf[at]
+        self._count -= 1
+        if number and (not leaf or len(leaf) + len(self._leaves[number - 1]) <= LEAF_KEYS_MAX // 2):
+            self._leaves[number - 1].extend(leaf)
+            del self._leaves[number]
+            del self._bounds[number - 1]
 
     def between(self, start: bytes, end: bytes | None, limit: int = 0) -> list[bytes]:
         """Return the keys of [start, end), at most `limit`. An end of None is no end, a limit of 0 is no limit."""
-        if self._pending:
-            self.settle()
-        if end is not None and end <= start:
-            return []
-        found = self._sorted.irange(start, end, (True, False))
-        return list(islice(found, limit) if limit else found)
+        first, at = self._find(start)
+        last, end_at = self._find(end)
+        wanted = limit or self._count
+        found: list[bytes] = []
+        for number in range(first, last + 1):
+            leaf = self._leaves[number]
+            found += leaf[at : min(end_at if number == last else len(leaf), at + wanted - len(found))]
+            if len(found) == wanted:
+                break
+            at = 0
+        return found
 
     def after(self, key: bytes, end: bytes | None, limit: int) -> list[bytes]:
         """Return at most `limit` keys of (key, end): the next slice of a walk."""
         return self.between(key + b"\0", end, limit)
 
     def count(self, start: bytes, end: bytes | None) -> int:
-        """Return how many keys are in [start, end), without a walk."""
-        if self._pending:
-            self.settle()
-        if not self._sorted or (end is not None and end <= start):
+        """Return how many keys are in [start, end). It looks only at the length of each leaf."""
+        if not self._count or (end is not None and end <= start):
             return 0
-        stop = len(self._sorted) if end is None else self._sorted.bisect_left(end)
-        return int(stop - self._sorted.bisect_left(start))
+        first, at = self._find(start)
+        last, end_at = self._find(end)
+        count = end_at - at
+        for number in range(first, last):
+            count += len(self._leaves[number])
+        return count
 
-    def settle(self) -> None:
-        """Move the pending keys into the sorted list."""
-        pending = sorted(self._pending)
+    def clear_steps(self) -> Iterator[None]:
+        """Remove all keys, yielding between leaves."""
+        while self._bounds:
+            self._bounds.pop()
+            self._count -= len(self._leaves.pop())
+            yield None
+        self._leaves[0].clear()
         self._pending.clear()
-        if len(pending) * 4 > len(self._sorted):
-            self._sorted.update(pending)
-            return
-        add = self._sorted.add
-        for key in pending:
-            add(key)
+        self._count = 0
+
+    def _find(self, key: bytes | None) -> tuple[int, int]:
+        """Return the leaf and the position where a key is, or would be. None: after the last key."""
+        if self._pending:
+            self._settle()
+        if key is None:
+            return len(self._bounds), len(self._leaves[-1])
+        number = bisect_right(self._bounds, key)
+        return number, bisect_left(self._leaves[number], key)
+
+
+def _sorted_runs(parts: Sequence[Collection[bytes]]) -> Iterator[list[bytes]]:
+    """Yield all keys in order, in short lists. A sample sort: one call of `sorted` would stop all other threads."""
+    samples: list[bytes] = []
+    for part in parts:
+        # The parts of an index are similar. If all began at 0, their samples would be neighbours.
+        samples += islice(part, len(samples) % LEAF_KEYS_MAX, None, LEAF_KEYS_MAX)
+        if len(part) >= LOAD_KEYS:
+            sleep(0)  # compiled code never gives up the interpreter lock by itself
+    samples.sort()
+    runs = [_untracked([]) for _ in range(len(samples) + 1)]
+    done = 0
+    for part in parts:
+        for key in part:
+            runs[bisect_right(samples, key)].append(key)
+            done += 1
+            if done % LOAD_KEYS == 0:
+                sleep(0)
+    for run in runs:
+        run.sort()
+        yield run
+        run.clear()
+        if done >= LOAD_KEYS:
+            sleep(0)
+
+
+def _untracked(keys: list[bytes]) -> list[bytes]:
+    """Hide a list from the garbage collector, which would visit each key. Bytes cannot be part of a cycle."""
+    ctypes.pythonapi.PyObject_GC_UnTrack(ctypes.py_object(keys))
+    return keys

@@ -34,10 +34,11 @@ def is_large(store: Store, request: RangeRequest) -> bool:
 
 def count_seen(store: Store, request: RangeRequest) -> int:
     """Return how many keys a range with an end has to check, at most."""
+    is_newest = request.revision <= 0 and not store.is_deleting
+    if is_newest and request.count_only:
+        return 0
     known = store.index.count_all(request.key, end_of(request.range_end))
-    if request.revision <= 0 and not store.is_deleting:
-        if request.count_only:
-            return 0
+    if is_newest:
         limit = RangeQuery(request).fetch_limit
         if 0 < limit <= LARGE_RANGE_KEYS and len(store.index.dead) <= LARGE_RANGE_KEYS:
             return min(limit, known)

@@ -94,7 +94,8 @@ def _read_records(records: Records, index: Index, lease_of: dict[bytes, int]) ->
             _take(histories, lease_of, record, stored)
         if items:
             newest = main_of(items[-1][0])
-    index.load(histories, newest)
+    dead = [[key for key, history in shard.items() if key_history.is_deleted(history)] for shard in histories]
+    index.load(histories, dead, newest)
     return newest
 
 

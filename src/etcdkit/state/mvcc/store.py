@@ -20,7 +20,7 @@ Upstream: mvcc/kvstore.go, mvcc/kvstore_txn.go, etcdserver/apply.go.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from typing import Final
 
@@ -36,7 +36,7 @@ from etcdkit.state.mvcc.compaction import Compaction
 from etcdkit.state.mvcc.counters import Counters
 from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_steps
-from etcdkit.state.mvcc.history import read_changes
+from etcdkit.state.mvcc.history import find_change, read_changes, read_slices
 from etcdkit.state.mvcc.index import Index
 from etcdkit.state.mvcc.key_history import PUT, TOMBSTONE, bound_after, disk_key, pack_record
 from etcdkit.state.mvcc.key_value import (
@@ -53,26 +53,34 @@ from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema.buckets import KEY
 
 _NOTHING: Final = b""
-# A transaction over more keys runs in slices, one per turn. The limit is low because values may be large.
-TXN_KEYS_AT_ONCE: Final = 100
 
 
 class Store:
     """The keys of one member. Call `restore` before anything else."""
 
     def __init__(
-        self, backend: BucketStore, lessor: LeaseBook | None = None, *, are_compactions_hashed: bool = False
+        self,
+        backend: BucketStore,
+        lessor: LeaseBook | None = None,
+        *,
+        are_compactions_hashed: bool = False,
+        slice_kvs: int = SLICE_KVS,
     ) -> None:
-        """`are_compactions_hashed`: read all compacted records once more, to compare them between members."""
+        """`are_compactions_hashed`: read all compacted records once more, to compare them between members.
+
+        `slice_kvs`: the keys in one slice of a long transaction, a deletion, or the events of a revision.
+        """
         self.backend = backend
         self.lessor: LeaseBook = lessor if lessor is not None else NoLeases()
         self.index = Index()
         self.current_revision = 1  # Main revision of the last finished write. Never goes down, not even by a crash.
         self.compact_revision = -1  # Reads below it are refused. -1: nothing was ever compacted.
         self.record_changes = False  # Set while there are watchers, which take the changes.
+        self.unsent_revisions = 0  # New large revisions whose events are still being encoded. The watchers count them.
         self.is_deleting = False  # The index has tombstones that readers must not see yet: see `deletion`.
-        self.txn_keys_at_once = TXN_KEYS_AT_ONCE  # -1: all transactions run in slices
-        self.txn_slice_kvs = SLICE_KVS
+        self.slice_kvs = slice_kvs
+        # A transaction over more keys runs in slices, one per turn. The limit is low because values may be large.
+        self.txn_keys_at_once = slice_kvs // 10 or -1  # -1: all of them
         self.are_compactions_hashed = are_compactions_hashed
         self.counters = Counters()
         self.compaction = Compaction(self)
@@ -109,7 +117,7 @@ class Store:
 
     def delete_range_steps(self, request: DeleteRangeRequest) -> Generator[None, None, Answer]:
         """Do the same for a request with a `range_end`, yielding between slices. No other write may run meanwhile."""
-        return Deletion(self, self.txn_slice_kvs).range_steps(request)
+        return Deletion(self, self.slice_kvs).range_steps(request)
 
     def apply_small_txn(self, request: TxnRequest | TxnPlan) -> Answer | None:
         """Carry out a transaction. If it has too many keys, do nothing and return None: then use `txn_steps`."""
@@ -123,18 +131,18 @@ class Store:
 
         If it writes, no other write may run meanwhile. Its ranges are not read unless the answer `is_awaited`.
         """
-        return txn_steps.run(self, request, slice_kvs or self.txn_slice_kvs, is_awaited=is_awaited)
+        return txn_steps.run(self, request, slice_kvs or self.slice_kvs, is_awaited=is_awaited)
 
     def delete_keys_steps(self, keys: Iterable[bytes]) -> Generator[None, None, Answer]:
         """Delete those of `keys` that exist, sorted, in one revision, as `delete_range_steps`: to revoke a lease."""
-        return Deletion(self, self.txn_slice_kvs).keys_steps(keys)
+        return Deletion(self, self.slice_kvs).keys_steps(keys)
 
     # -- reads
 
     def get(self, key: bytes) -> Answer:
         """Return a key as it is now: a RangeRequest for one key without options."""
         self.counters.ranges += 1
-        record = reads.find_one(self, key, self.visible_revision)
+        record = reads.find_one(self, key, self.current_revision) if self.is_deleting else self.index.get(key)
         if record is None:
             return Answer(self.current_revision, _NOTHING)
         kv: bytes = self.backend.get(KEY, record)  # type: ignore[assignment]
@@ -198,6 +206,15 @@ class Store:
         self.check_not_compacted(start_revision)
         return read_changes(self.backend, start_revision, end_revision, limit)
 
+    def is_large_revision(self, revision: int) -> bool:
+        """Return whether a revision has more changes than one slice."""
+        return find_change(self.backend, revision, self.slice_kvs) is not None
+
+    def slices_of(self, revision: int) -> Iterator[list[Change]]:
+        """Yield the changes of one revision. Raise Compacted if compaction passes it meanwhile."""
+        yield from read_slices(self.backend, revision, self.slice_kvs)
+        self.check_not_compacted(revision)
+
     # -- compaction and hash
 
     def compact(self, revision: int) -> None:
@@ -213,6 +230,11 @@ class Store:
         """Carry out a CompactionRequest. If it is `physical`, send the answer only when `is_compacting` is False."""
         self.compact(request.revision)
         return Answer(self.current_revision, _NOTHING)
+
+    def compaction_steps(self, request: CompactionRequest) -> Generator[None, None, Answer]:
+        """Do the same in a later turn."""
+        yield
+        return self.apply_compaction(request)
 
     def compact_step(self, batch: int = 1000) -> bool:
         """Do one slice of the scheduled compaction, between entries. Return whether nothing is left to do."""
@@ -233,11 +255,14 @@ class Store:
     # -- restart
 
     def restore(self, restored: restore.Restored | None = None) -> None:
-        """Load revisions, index and lease attachments from the backend. `restored`: they are read already."""
+        """Load revisions, index and lease attachments from the backend. `restored`: they are read already.
+
+        Afterwards `restored.index` has the old keys, so that the caller can free them in steps.
+        """
         if restored is None:
             with closing(self.backend.open_view()) as view:
                 restored = restore.read(self.backend.get, view.iterate(KEY))
-        self.index = restored.index
+        self.index.swap(restored.index)
         self.current_revision = restored.current_revision
         self.compact_revision = restored.compact_revision
         self._lease_of = restored.lease_of
@@ -312,10 +337,10 @@ class Store:
             self._hang_on(key, 0)
         return disk_key(record)
 
-    def finish_deletion(self, changes: list[Change]) -> None:
-        """Let readers see a deletion whose tombstones are in the backend now."""
+    def finish_deletion(self, count: int, changes: list[Change]) -> None:
+        """Make `count` tombstones, which are in the backend now, a part of the revision being made."""
         self.is_deleting = False
-        self.current_revision += 1
+        self._sub_revision += count
         if self.record_changes:
             self._changes += changes
 

@@ -19,9 +19,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import Compacted, FutureRev, KeyNotFound, LeaseNotFound
 from etcdkit.base.varint import encode_varint
-from etcdkit.pb.rpc_pb2 import Compare, PutRequest, RangeRequest, TxnRequest
+from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.compare import TooManyKeys, holds
+from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.key_value import encode_revision_varint
 from etcdkit.state.mvcc.range_query import SLICE_BYTES
 from etcdkit.state.mvcc.reads import count_seen, end_of
@@ -59,7 +60,7 @@ def answer_reads(revision: int, succeeded: bool, contents: list[bytes | list[byt
     """Return the answer of a transaction that has only ranges, read at `revision`."""
     parts = [_SUCCEEDED] if succeeded else []
     for content in contents:
-        _add_range(parts, revision, content)
+        _add_response(parts, RANGE, revision, content)
     return Answer(revision, _join_small(parts))
 
 
@@ -179,14 +180,14 @@ def finish(store: Store, succeeded: bool, steps: list[Op], found: list[Any] | No
             else:
                 content = found[at]
                 at += 1
-            _add_range(parts, store.visible_revision, content)
+            _add_response(parts, RANGE, store.visible_revision, content)
         elif kind == DELETE_RANGE:
             if found is None:
-                body = store.execute_delete_range(op.request)
+                content = store.execute_delete_range(op.request)
             else:
-                body = store.delete_found(op.request, found[at])
+                content = _finish_delete(store, op.request, found[at])
                 at += 1
-            parts.append(_open_response(DELETE_RANGE, store.visible_revision, len(body)) + body)
+            _add_response(parts, DELETE_RANGE, store.visible_revision, content)
         elif kind == _BEGIN:
             outer.append(parts)
             parts = [_EMPTY_HEADER, _SUCCEEDED] if op.request else [_EMPTY_HEADER]
@@ -200,17 +201,24 @@ def finish(store: Store, succeeded: bool, steps: list[Op], found: list[Any] | No
     return Answer(store.finish_revision(), b"".join(parts) if is_joined else _join_small(parts))
 
 
+def _finish_delete(store: Store, request: DeleteRangeRequest, found: Deletion | list[bytes]) -> bytes | list[bytes]:
+    if isinstance(found, list):
+        return store.delete_found(request, found)
+    store.counters.deletes += 1
+    return found.write()
+
+
 def _join_small(parts: list[bytes]) -> bytes | list[bytes]:
     return b"".join(parts) if sum(map(len, parts)) <= SLICE_BYTES else parts
 
 
-def _add_range(parts: list[bytes], revision: int, content: bytes | list[bytes]) -> None:
-    """Add a range's response. Its content is not copied: ranges that are equal share it."""
+def _add_response(parts: list[bytes], kind: int, revision: int, content: bytes | list[bytes]) -> None:
+    """Add an operation's response. Its content is not copied: ranges that are equal share it."""
     if isinstance(content, bytes):
-        parts.append(_open_response(RANGE, revision, len(content)))
+        parts.append(_open_response(kind, revision, len(content)))
         parts.append(content)
     else:
-        parts.append(_open_response(RANGE, revision, sum(map(len, content))))
+        parts.append(_open_response(kind, revision, sum(map(len, content))))
         parts += content
 
 

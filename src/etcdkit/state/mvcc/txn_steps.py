@@ -6,7 +6,8 @@
 Rules
   * Everything is read at the revision at which the transaction began. If it writes, no other write may run until its
     end: the caller makes later entries wait. If it only reads, others may write, and compaction may pass its revision.
-  * Nothing is written before the last slice. A transaction that is dropped before, or fails, leaves nothing behind.
+  * A transaction that fails leaves nothing behind. The backend gets nothing before the last slice; only large deletes
+    begin earlier, after all reads, and readers do not see that (deletion.py).
   * A range sees the earlier writes of its own transaction, though they are not made yet: see `Draft`.
   * Equal ranges, with no write of their keys in between, are read once, and share their bytes in the answer. So a
     transaction needs memory for its different ranges only; once its answer exceeds ANSWER_BYTES_MAX, it reads no more.
@@ -24,6 +25,7 @@ from etcdkit.pb.rpc_pb2 import Compare, RangeRequest, TxnRequest
 from etcdkit.state.mvcc import txn
 from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, Answer
 from etcdkit.state.mvcc.compare import holds_for
+from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.draft import Draft
 from etcdkit.state.mvcc.range_query import SLICE_BYTES
 from etcdkit.state.mvcc.reads import (
@@ -52,8 +54,35 @@ def run(
     txn.check(store, steps, reading.revision)
     found = yield from reading.find(steps)
     if plan.may_write:
+        yield from _begin_deletions(store, steps, found, slice_kvs)
         return txn.finish(store, succeeded, steps, found)
     return txn.answer_reads(reading.revision, succeeded, found)
+
+
+def _begin_deletions(store: Store, steps: list[Op], found: list[Any], slice_kvs: int) -> Generator[None, None, None]:
+    """Do the work of large deletes in slices. In `found`, a Deletion replaces the keys of each."""
+    put_keys: list[bytes] = []
+    deletions: list[Deletion] = []
+    at = changes = 0
+    for op in steps:
+        if op.kind == PUT:
+            put_keys.append(op.request.key)
+            changes += 1
+        elif op.kind == DELETE_RANGE:
+            keys = found[at]
+            # Etcd's check for duplicate keys lets a few transactions delete their own puts. Those must come first.
+            if len(keys) > slice_kvs // 10 and not any(keys[0] <= key <= keys[-1] for key in put_keys):
+                found[at] = deletion = Deletion(store, slice_kvs, changes)
+                deletions.append(deletion)
+                slices = (keys[n : n + slice_kvs] for n in range(0, len(keys), slice_kvs))
+                yield from deletion.delete_steps(slices, op.request.prev_kv)
+                yield
+            changes += len(keys)
+        at += op.kind in (RANGE, DELETE_RANGE)
+    # All of them list their changes or none: without watchers, nothing yields from here on.
+    if store.record_changes:
+        for deletion in deletions:
+            yield from deletion.list_changes()
 
 
 class _Reading:

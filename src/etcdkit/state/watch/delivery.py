@@ -11,14 +11,15 @@ limit, too: beyond it, watchers are synced on their own.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.event import ChangeSource, Unit, WatchEvent, encode_units
+from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import Fanout, Item, encode_header
 from etcdkit.state.watch.watcher import Bucket, Stream, Watcher
-from etcdkit.state.watch.watcher_group import WatcherGroup
+from etcdkit.state.watch.watcher_group import WatchedRange, WatcherGroup
 
 # An outbox of this size gets no further revisions until it is taken and written.
 OUTBOX_BYTES_HIGH: Final = 1 << 20
@@ -111,6 +112,36 @@ class Delivery:
                     for stream, bucket in tuple(buckets.items()):
                         if stream in batch:
                             self._send(stream, bucket, units, head)
+
+    def begin_large(self, revision: int) -> LargeRevision:
+        return LargeRevision(
+            revision, self._source, fragment_bytes_max=self._fragment_bytes_max, bytes_max=JOINED_BYTES_MAX
+        )
+
+    def deliver_steps(
+        self, revision: int, slices: Iterable[Sequence[Change]], batch: Collection[Stream]
+    ) -> Iterator[None]:
+        """Do the same for a large revision, yielding between slices; the last step sends.
+
+        The streams must be slow meanwhile: then no watchers are attached to them, which would miss earlier slices.
+        """
+        large = self.begin_large(revision)
+        groups: dict[tuple[WatchedRange, int], None] = {}
+        for changes in slices:
+            for watched, events in self._index.match(changes).items():
+                for bits, buckets in tuple(watched.variants.items()):
+                    if any(stream in batch for stream in buckets):
+                        groups[watched, bits] = None
+                        yield from large.add_steps((watched, bits), events, bits)
+            yield
+        for watched, bits in groups:
+            buckets = watched.variants.get(bits, {})
+            if (watched, bits) in large.postponed:
+                self._defer(buckets, revision, batch)
+            units = large.units((watched, bits))
+            for stream, bucket in tuple(buckets.items()):
+                if stream in batch:
+                    self._send(stream, bucket, units, self.header())
 
     def _defer(self, buckets: dict[Stream, Bucket], first_revision: int, batch: Collection[Stream] | None) -> None:
         """Detach the watchers that would get these events now: they are synced on their own."""

@@ -14,7 +14,8 @@ Upstream: mvccpb.Event, sendFragments.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from io import BytesIO
 from typing import Final, Protocol
 
 from etcdkit.base.varint import encode_varint
@@ -38,9 +39,17 @@ class ChangeSource(Protocol):
     current_revision: int
     compact_revision: int
     record_changes: bool  # set while there are watchers: only they need the changes
+    slice_kvs: int  # a revision with more changes is large
+    unsent_revisions: int  # while it is not 0, there is no compaction and no large deletion
 
     def changes_between(self, start_revision: int, end_revision: int, limit: int = ...) -> tuple[Sequence[Change], int]:
         """Return about `limit` changes of [start, end), in whole revisions, and the revision to continue from."""
+
+    def is_large_revision(self, revision: int) -> bool:
+        """Return whether a revision should be read by `slices_of`."""
+
+    def slices_of(self, revision: int) -> Iterator[list[Change]]:
+        """Yield the changes of one revision. Raise Compacted if compaction passes it meanwhile."""
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """Return the encoded KeyValue of `key` at `revision`; None if it did not exist then, or was compacted."""
@@ -94,6 +103,35 @@ class Unit:
         self.event_count = event_count
 
 
+class UnitBuilder:
+    """Joins encoded events into a unit; into fragments, if the options `bits` ask for them."""
+
+    __slots__ = ("size", "_fragment_bytes_max", "_fragments", "_rest", "_event_count")
+
+    def __init__(self, bits: int, fragment_bytes_max: int) -> None:
+        self.size = 0  # of all events, in bytes
+        self._fragment_bytes_max = fragment_bytes_max if bits & FRAGMENTED else None
+        self._fragments: list[bytes] = []
+        self._rest = BytesIO()  # its `getvalue` copies nothing
+        self._event_count = 0
+
+    def add(self, chunks: list[bytes]) -> None:
+        self._event_count += len(chunks)
+        self.size += sum(map(len, chunks))
+        if self._fragment_bytes_max is None:
+            self._rest.writelines(chunks)
+            return
+        for chunk in chunks:
+            size = self._rest.tell()
+            if size and ENVELOPE_BYTES_MAX + size + len(chunk) >= self._fragment_bytes_max:
+                self._fragments.append(FRAGMENT + self._rest.getvalue())
+                self._rest = BytesIO()
+            self._rest.write(chunk)
+
+    def finish(self, first_revision: int) -> Unit:
+        return Unit([*self._fragments, self._rest.getvalue()], first_revision, self._event_count)
+
+
 def encode_units(events: list[WatchEvent], bits: int, source: ChangeSource, fragment_bytes_max: int) -> list[Unit]:
     """Return `events`, which are in order and not empty, as units for a watcher with the options `bits`."""
     if len(events) == 1:
@@ -138,17 +176,6 @@ def _cut_at_revisions(events: list[WatchEvent], chunks: list[bytes], limit: int)
 
 
 def _make_unit(chunks: list[bytes], first_revision: int, bits: int, fragment_bytes_max: int) -> Unit:
-    if not bits & FRAGMENTED:
-        return Unit((b"".join(chunks),), first_revision, len(chunks))
-    pieces: list[bytes] = []
-    piece: list[bytes] = []
-    size = ENVELOPE_BYTES_MAX
-    for chunk in chunks:
-        if piece and size + len(chunk) >= fragment_bytes_max:
-            pieces.append(FRAGMENT + b"".join(piece))
-            piece = []
-            size = ENVELOPE_BYTES_MAX
-        piece.append(chunk)
-        size += len(chunk)
-    pieces.append(b"".join(piece))
-    return Unit(pieces, first_revision, len(chunks))
+    builder = UnitBuilder(bits, fragment_bytes_max)
+    builder.add(chunks)
+    return builder.finish(first_revision)

@@ -7,6 +7,8 @@ A step takes the first stream of the queue, and others with the same cursor; the
 and others whose cursor is in the range of revisions that is read for it. If they need more, they go to the end of their
 queue, so none starves; and since the first one always advances, all of them finish.
 
+A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile.
+
 Nothing is read above `Delivery.revision`: newer changes come with the next notify.
 
 Upstream: watchableStore.syncWatchers, syncVictimsLoop (512 watchers and 1,000 revisions a round).
@@ -14,16 +16,17 @@ Upstream: watchableStore.syncWatchers, syncVictimsLoop (512 watchers and 1,000 r
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
+from etcdkit.base.errors import Compacted
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
+from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision, take_slices
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
-from etcdkit.state.watch.event import ChangeSource, Unit, WatchEvent
-from etcdkit.state.watch.range_tree import OPEN_END
+from etcdkit.state.watch.event import ChangeSource, Unit
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.watcher import ATTACHED, GONE, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
@@ -42,51 +45,6 @@ FIRST_READ_CHANGES: Final = 64
 PART_BYTES_MIN: Final = 4096
 
 
-class SortedKeys:
-    """Changes sorted by key: finds those of a key or range without a look at each change."""
-
-    __slots__ = ("_changes", "_order", "_keys", "_events")
-
-    def __init__(self, changes: Sequence[Change]) -> None:
-        self._changes = changes
-        self._order = sorted(range(len(changes)), key=lambda index: changes[index].key)
-        self._keys = [changes[index].key for index in self._order]
-        self._events: list[WatchEvent | None] = [None] * len(changes)
-
-    def select(self, key: bytes, range_end: bytes | None, first_revision: int) -> list[WatchEvent]:
-        """Return the events of the range from `first_revision` on, in order."""
-        keys = self._keys
-        start = bisect_left(keys, key)
-        if range_end is None:
-            stop = bisect_left(keys, key + b"\0", start)
-        else:
-            stop = len(keys) if range_end == OPEN_END else bisect_left(keys, range_end, start)
-        return [
-            self._events[index] or self._make(index)
-            for index in sorted(self._order[start:stop])
-            if self._changes[index].revision >= first_revision
-        ]
-
-    def _make(self, index: int) -> WatchEvent:
-        event = self._events[index] = WatchEvent(self._changes[index])
-        return event
-
-
-def cut_at_revision(changes: Sequence[Change], start: int, bytes_max: int) -> int:
-    """Return the end of the part that begins at `start`: whole revisions up to `bytes_max`, or one larger revision."""
-    size = 0
-    boundary = start
-    revision = changes[start].revision
-    for index in range(start, len(changes)):
-        change = changes[index]
-        if change.revision != revision:
-            boundary, revision = index, change.revision
-        size += len(change.kv_bytes)
-        if size > bytes_max and boundary > start:
-            return boundary
-    return len(changes)
-
-
 class UnsyncedWatchers:
     """The queues of slow streams and unsynced watchers."""
 
@@ -96,15 +54,17 @@ class UnsyncedWatchers:
         self._source = source
         self._backlog = Backlog()  # Invariant: recording if and only if some stream is slow.
         self._slow_count = 0
-        self._streams: deque[Stream] = deque()  # Invariant: exactly those with is_queued.
+        self._streams: deque[Stream] = deque()  # Invariant: those with is_queued are here or in a job.
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.
+        # Invariant: the first `unsent_revisions` of them are for new revisions; the others read history.
+        self._jobs: deque[Iterator[None]] = deque()
         self._read_changes = FIRST_READ_CHANGES
         self.widest = 1  # the largest number of watchers on one stream, now or recently
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
 
     @property
     def has_work(self) -> bool:
-        return bool(self._streams or self._watchers)
+        return bool(self._streams or self._watchers or self._jobs)
 
     @property
     def slow_count(self) -> int:
@@ -130,7 +90,7 @@ class UnsyncedWatchers:
             self._backlog.append(changes)
 
     def skip(self) -> None:
-        """Revisions up to the current one were not recorded, because there were no watchers."""
+        """Revisions up to the current one were not recorded: there were no watchers, or it is large."""
         if self._backlog.is_recording:
             self._backlog.start(self._delivery.revision + 1)
 
@@ -163,11 +123,14 @@ class UnsyncedWatchers:
     def start_over(self, streams: Sequence[Stream]) -> None:
         """The store was replaced: forget all positions. Only streams with a blocked transport stay slow."""
         self._backlog.stop()
+        self._streams.clear()
         self._watchers.clear()
+        self._jobs.clear()
+        self._source.unsent_revisions = 0
         self._slow_count = 0
         for stream in streams:
             stream.waiting = []
-            stream.is_slow = False
+            stream.is_slow = stream.is_queued = False
             if stream.is_blocked:
                 self.block(stream)
 
@@ -186,6 +149,58 @@ class UnsyncedWatchers:
     def _requeue_waiting(self, stream: Stream) -> None:
         waiting, stream.waiting = stream.waiting, []
         self._watchers.extend(waiting)
+
+    # -- large revisions
+
+    def add_large(self, streams: Iterable[Stream], changes: list[Change]) -> None:
+        """The newest revision is large: streams that are up to date become slow, until a job has sent it to them."""
+        revision = self._delivery.revision
+        batch = dict.fromkeys([stream for stream in streams if not stream.is_slow])
+        if batch:
+            self._jobs.appendleft(self._streams_job(batch, revision, take_slices(changes, self._source.slice_kvs)))
+            self._source.unsent_revisions += 1
+        for stream in batch:
+            stream.is_queued = True
+            self.lag(stream, revision, ())
+        self.skip()
+
+    def step_job(self) -> None:
+        """Run one step of the first job."""
+        if self._jobs:
+            try:
+                next(self._jobs[0])
+            except StopIteration:
+                self._jobs.popleft()
+                self._source.unsent_revisions = max(self._source.unsent_revisions - 1, 0)
+
+    def _streams_job(self, batch: dict[Stream, None], revision: int, slices: Iterator[list[Change]]) -> Iterator[None]:
+        cursor = revision
+        with suppress(Compacted):  # the next step cancels their watchers
+            yield from self._delivery.deliver_steps(revision, slices, batch)
+            cursor += 1
+        for stream in batch:
+            stream.cursor = cursor
+            stream.is_queued = False
+            self._enqueue(stream)
+
+    def _watchers_job(self, members: list[Watcher], revision: int) -> Iterator[None]:
+        large = self._delivery.begin_large(revision)
+        with suppress(Compacted):  # the next step cancels them
+            for changes in self._source.slices_of(revision):
+                members = [watcher for watcher in members if watcher.state == UNSYNCED]
+                if not members:
+                    return
+                by_key = SortedKeys(changes)
+                for key, end, bits in dict.fromkeys([(w.key, w.range_end, w.bits) for w in members]):
+                    if (key, end, bits) not in large.postponed:
+                        yield from large.add_steps((key, end, bits), by_key.select(key, end, revision), bits)
+                yield
+            for watcher in members:
+                group = (watcher.key, watcher.range_end, watcher.bits)
+                if watcher.state == UNSYNCED and not watcher.stream.is_blocked and group not in large.postponed:
+                    if self._delivery.send_to(watcher, large.units(group)) is None:
+                        watcher.cursor = revision + 1
+        self._watchers.extend(members)
 
     # -- streams
 
@@ -214,6 +229,11 @@ class UnsyncedWatchers:
                 self._cancel_attached(stream)
                 self._make_level(stream)
             return
+        if self._source.is_large_revision(cursor):
+            for stream in batch:
+                stream.is_queued = True
+            self._jobs.append(self._streams_job(batch, cursor, self._source.slices_of(cursor)))
+            return
         changes, last = self._read(cursor, self.part_bytes_max)
         self._delivery.deliver(changes, batch)
         for stream in batch:
@@ -236,18 +256,24 @@ class UnsyncedWatchers:
         members: list[Watcher] = []
         changes: Sequence[Change] = ()
         first = last = 0
+        is_large = False
         for _ in range(min(len(self._watchers), SYNC_WATCHERS_MAX)):
             watcher = self._watchers.popleft()
             if not self._is_ready(watcher):
                 continue
             if not members:
                 first = watcher.cursor
-                changes, last = self._read(first, READ_BYTES_MAX)
+                is_large = self._source.is_large_revision(first)
+                changes, last = ([], first) if is_large else self._read(first, READ_BYTES_MAX)
             if first <= watcher.cursor <= last:
                 members.append(watcher)
             else:
                 self._watchers.append(watcher)
-        if members:
+        if is_large and self._jobs:  # those that come meanwhile share the next job
+            self._watchers.extend(members)
+        elif is_large:
+            self._jobs.append(self._watchers_job(members, first))
+        elif members:
             self._move_watchers(members, changes, last)
 
     def _is_ready(self, watcher: Watcher) -> bool:

@@ -24,18 +24,20 @@ Upstream: mvcc/watchable_store.go, v3rpc/watch.go.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import islice
 from typing import Final
 
 from etcdkit.base.rng import Random
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.change import Change
+from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, Delivery
 from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, PREV_KV, ChangeSource
 from etcdkit.state.watch.future import FutureWatchers
 from etcdkit.state.watch.progress import ProgressNotifier
 from etcdkit.state.watch.range_tree import OPEN_END
 from etcdkit.state.watch.response import CANCELED, CREATED, NO_WATCHER_FIELD, Item, encode_id_field, encode_reason
-from etcdkit.state.watch.unsynced import UnsyncedWatchers, cut_at_revision
+from etcdkit.state.watch.unsynced import UnsyncedWatchers
 from etcdkit.state.watch.watcher import ATTACHED, FUTURE, GONE, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
 
@@ -211,21 +213,34 @@ class WatchableStore:
         first = self._delivery.revision + 1
         if changes[0].revision < first:
             changes = [change for change in changes if change.revision >= first]
-            if not changes:
-                return
-        last = changes[-1].revision
-        self._delivery.revision = last
+        count_max = self._source.slice_kvs
+        while len(changes) > count_max and (large := find_large_revision(changes, count_max)):
+            start, end = large
+            self._notify_small(changes[:start])
+            if self._advance(changes[start].revision):
+                self._catch_up.add_large(self._streams.values(), list(islice(changes, start, end)))
+            changes = changes[end:]
+        self._notify_small(changes)
+
+    def _notify_small(self, changes: Sequence[Change]) -> None:
+        if changes and self._advance(changes[-1].revision):
+            self._catch_up.record(changes)
+            self._tell_level_streams(changes)
+            self._progress.answer()
+
+    def _advance(self, last: int) -> bool:
+        """Make `last` the current revision; return whether there are watchers."""
+        first, self._delivery.revision = self._delivery.revision + 1, last
         if not self._watcher_count:
             self._catch_up.skip()
-            return
+            return False
         if self._future:
             self._start_future(first, last)
-        self._catch_up.record(changes)
-        self._tell_level_streams(changes)
-        self._progress.answer()
+        return True
 
     def sync_step(self) -> None:
         """Take one bounded step for slow streams and unsynced watchers. Write the output before the next step."""
+        self._catch_up.step_job()
         self._catch_up.step_streams()
         self._take_late()
         self._catch_up.step_watchers()

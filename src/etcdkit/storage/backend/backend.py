@@ -24,6 +24,7 @@ poll() has something new to do.
 from __future__ import annotations
 
 import os
+import resource
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
@@ -60,6 +61,8 @@ CONGESTED_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 64
 # A read of many records copies this much out of LMDB before other requests run: about a millisecond.
 READ_BYTES_MAX: Final = 512 * 1024
+# It ends earlier after this time, if pages had to come from the disk.
+READ_SECONDS_MAX: Final = 0.003
 # How often flush checks whether a job still holds commits back.
 HOLD_POLL_SECONDS: Final = 0.001
 # A killed child process leaves its LMDB reader slot, which pins pages until `reader_check` frees it.
@@ -216,6 +219,7 @@ class Backend:
         get, db = self._reader.get_stored, self._reader.dbs[buckets.KEY]
         values: list[bytes | None] = []
         size = 0
+        give_back_at, faults = time.perf_counter() + READ_SECONDS_MAX, -1
         try:
             for record in records:
                 value: bytes | None
@@ -229,6 +233,10 @@ class Backend:
                 if value is not None:
                     size += len(value)
                     if size >= READ_BYTES_MAX:
+                        break
+                if len(values) % 4 == 0 and time.perf_counter() > give_back_at:
+                    known, faults = faults, resource.getrusage(resource.RUSAGE_THREAD).ru_majflt
+                    if 0 <= known < faults:
                         break
         except lmdb.Error as error:
             self._poison(error)
@@ -302,6 +310,10 @@ class Backend:
     def is_congested(self) -> bool:
         """Return whether apply must pause, because the disk is too slow."""
         return self._bytes >= CONGESTED_BYTES and (self._commit is not None or self._jobs.holder is not None)
+
+    def is_disk_busy(self) -> bool:
+        """Return whether a whole store may be being copied or removed: then other syncs can take long."""
+        return self._jobs.holder is not None or self._cleanup.is_removing
 
     def has_work(self) -> bool:
         """Return whether poll() should be called again at once, not only at the next tick."""

@@ -15,6 +15,10 @@ class StoreCleanup:
         self._waiting: list[StoreVersion] = []
         self._removals: list[threading.Thread] = []
 
+    @property
+    def is_removing(self) -> bool:
+        return bool(self._removals) and any(thread.is_alive() for thread in self._removals)
+
     def add(self, version: StoreVersion) -> None:
         """Take a store version that is not written any more."""
         self._waiting.append(version)

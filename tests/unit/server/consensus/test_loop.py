@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from pathlib import Path
 from typing import Any
 
@@ -302,7 +303,7 @@ def test_the_parts_of_a_long_turn_are_reported(tmp_path: Path) -> None:
             raft_loop.start(recorder, recorder)
             await until(lambda: bool(recorder.pauses))
 
-            assert recorder.pauses[:3] == ["log and apply", "answers and events", "commit to the store"]
+            assert recorder.pauses[:4] == ["sync of the log", "apply", "answers and events", "commit to the store"]
 
     run(scenario())
 
@@ -417,5 +418,23 @@ def test_an_interrupted_turn_stops_the_member(tmp_path: Path) -> None:
                 member.raft_loop.guard(interrupt)
 
             assert member.raft_loop.has_failed and len(recorder.failures) == 1
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(("size", "ends"), [(2000, {3, 6, 9, 10}), (1, {10})])
+def test_large_proposals_are_spread_over_turns(tmp_path: Path, size: int, ends: set[int]) -> None:
+    ticks = itertools.count()
+
+    async def scenario() -> None:
+        async with open_recorded(tmp_path, stopwatch=lambda: next(ticks) * 0.002) as (member, recorder):
+            await member.elect()
+            applied, turns = member.raft.applied_index, len(recorder.turns)
+            for _ in range(10):
+                member.raft_loop.propose(put_entry(member, b"k", bytes(size)))
+            await member.wait_quiet()
+
+            assert {index - applied for index in recorder.turns[turns:]} - {0} == ends
+            assert [result.revision for result in recorder.values if isinstance(result, Answer)] == list(range(2, 12))
 
     run(scenario())

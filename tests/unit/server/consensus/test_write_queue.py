@@ -10,7 +10,7 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.inline_sync import PENALTY_WRITES, SMOOTHING, SYNC_SECONDS_MAX
-from etcdkit.server.consensus.write_queue import merge_writes
+from etcdkit.server.consensus.write_queue import INLINE_BYTES_MAX, merge_writes
 from etcdkit.storage.wal import WalBatch
 from tests.unit.event_loop import run, until
 from tests.unit.server.loop_recorder import (
@@ -20,6 +20,7 @@ from tests.unit.server.loop_recorder import (
     held_up,
     open_recorded,
     propose,
+    put_entry,
 )
 
 
@@ -233,5 +234,23 @@ def test_with_a_learner_nothing_is_applied_before_the_sync(tmp_path: Path) -> No
             await until(lambda: len(recorder.values) == 1)
 
             assert [event.split()[0] for event in member.wal.events] == ["persisted", "told"]
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("reason", ["large", "cut", "copy of the store"])
+def test_a_write_that_may_take_long_goes_to_the_disk_thread(tmp_path: Path, reason: str) -> None:
+    async def scenario() -> None:
+        async with open_recorded(tmp_path) as (member, recorder):
+            await member.elect()
+            if reason == "cut":
+                member.wal.wal._encoder._segment_bytes = 1
+            elif reason == "copy of the store":
+                member.backend.hold_commits(member.backend.start_defragment())
+            forget_events(member)
+            member.raft_loop.propose(put_entry(member, b"k", bytes(INLINE_BYTES_MAX if reason == "large" else 1)))
+            await member.wait_quiet()
+
+            assert member.wal.threads == [DISK_THREAD] and len(recorder.values) == 1
 
     run(scenario())

@@ -7,10 +7,12 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
-from etcdkit.pb.rpc_pb2 import RangeRequest, RangeResponse
+from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.requests.service import Service
+from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal import valid_snapshot_entries
 from tests.unit.event_loop import run, until
@@ -247,5 +249,25 @@ def test_a_snapshot_without_its_commit_is_refused_before_the_log_is_touched(
             with pytest.raises(InvariantError, match="without the hard state"):
                 await follower.member.snapshots._installer.install(Write([], state, leader.snapshot, [], True))
             assert follower.steps == []
+
+    run(scenario())
+
+
+def test_a_change_of_members_that_waits_to_be_applied_gives_way_to_a_snapshot(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_follower(tmp_path, puts=1) as (follower, leader):
+            member = follower.member
+            applied = member.raft.applied_index
+            member.store.unsent_revisions = 1  # the deletion waits, and so does the change behind it
+            member.raft.propose([member.make_entry(kinds.DELETE_RANGE, DeleteRangeRequest(key=b"a", range_end=b"b"))])
+            member.raft.propose_conf_change(raft_pb2.ConfChange(type=raft_pb2.ConfChangeRemoveNode, node_id=99))
+            member.raft_loop.schedule()
+            await until(lambda: member.raft.committed_index == applied + 2)
+
+            await follower.receive(leader)
+            member.store.unsent_revisions = 0
+
+            await until(lambda: follower.is_restored or member.fatal.done())
+            assert not member.fatal.done()
 
     run(scenario())

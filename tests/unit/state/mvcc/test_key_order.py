@@ -1,19 +1,25 @@
-"""Keys in order, with some that wait to be put in order."""
+"""Keys in order."""
 
 from __future__ import annotations
 
+import gc
+import random
+
+import pytest
+
+from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc import key_order
 from etcdkit.state.mvcc.key_order import KeyOrder
 
 
 def made_of(*keys: bytes) -> KeyOrder:
-    order = KeyOrder(keys[:2])
+    order = KeyOrder([keys[:2]])
     for key in keys[2:]:
         order.add(key)
     return order
 
 
-def test_pending_keys_are_seen_in_order() -> None:
+def test_loaded_and_added_keys_are_seen_in_order() -> None:
     order = made_of(b"c", b"a", b"d", b"b")
 
     assert order.between(b"a", None) == [b"a", b"b", b"c", b"d"]
@@ -36,7 +42,7 @@ def test_after_goes_on_behind_a_key() -> None:
     assert made_of(b"a", b"a\0", b"b").after(b"a", None, 10) == [b"a\0", b"b"]
 
 
-def test_count_needs_no_walk_and_counts_pending_keys() -> None:
+def test_count_needs_no_walk() -> None:
     order = made_of(b"a", b"b", b"c", b"d")
 
     assert order.count(b"b", b"d") == 2
@@ -53,11 +59,26 @@ def test_removing_takes_from_where_the_key_is() -> None:
     assert order.between(b"", None) == [b"b"]
 
 
-def test_pending_keys_are_bounded() -> None:
-    order = KeyOrder()
-    keys = [b"%08d" % (number * 7919 % 100_003) for number in range(key_order.PENDING_MAX + 10)]
-    for key in keys:
-        order.add(key)
+def test_removing_an_unknown_key_is_a_bug() -> None:
+    with pytest.raises(InvariantError):
+        made_of(b"a", b"c").remove(b"b")
 
-    assert len(order._pending) == 10
-    assert order.between(b"", None) == sorted(keys)
+
+@pytest.mark.parametrize("is_sorted", [False, True])
+def test_it_agrees_with_a_sorted_list_while_leaves_split_and_merge(is_sorted: bool) -> None:
+    rng = random.Random(1)
+    keys = [b"%05d" % number for number in range(9000)]
+    if not is_sorted:
+        rng.shuffle(keys)
+    order, model = KeyOrder([keys[:1500], keys[1500:3000]]), set(keys[:3000])
+
+    for step, key in enumerate(keys[3000:] + keys + keys[:2000]):
+        (order.remove if key in model else order.add)(key)
+        model ^= {key}
+        if step % 100 == 0:
+            start, end, limit = rng.choice(keys), rng.choice([None, rng.choice(keys)]), rng.choice([0, 1, 1500])
+            expected = sorted(key for key in model if start <= key and (end is None or key < end))
+            assert order.between(start, end, limit) == expected[: limit or None]
+            assert (order.count(start, end), len(order)) == (len(expected), len(model))
+            assert all(0 < len(leaf) <= key_order.LEAF_KEYS_MAX for leaf in order._leaves[1:])
+            assert not any(map(gc.is_tracked, order._leaves))

@@ -7,11 +7,14 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
+from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.unit.state.mvcc.store_on_disk import open_store
 
 
 @pytest.mark.parametrize(
@@ -47,3 +50,20 @@ def test_a_tombstone_without_its_key_is_a_dead_key(tmp_path: Path) -> None:
         assert store.index.created_and_version(b"a") == (6, 1)
     finally:
         backend.close()
+
+
+def test_a_long_read_goes_on_in_the_restored_index(tmp_path: Path) -> None:
+    """The old index has a deleted key that the leader has compacted away."""
+    with open_store(tmp_path) as store:
+        for key in (b"a", b"b", b"c"):
+            store.put(key, b"v")
+        store.apply_delete_range(DeleteRangeRequest(key=b"b"))
+        store.put(b"d", b"v")
+        steps = store.range_steps(RangeRequest(key=b"a", range_end=b"z"), slice_kvs=1)
+        next(steps)
+
+        store.backend.delete(KEY, encode_revision(3, 0))
+        store.backend.delete(KEY, encode_revision(5, 0, tombstone=True))
+        store.restore()
+
+        assert [kv.key for kv in RangeResponse.FromString(run_steps(steps).body).kvs] == [b"a", b"c", b"d"]

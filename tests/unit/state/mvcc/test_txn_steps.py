@@ -53,20 +53,20 @@ def keys_of(body: bytes) -> list[list[bytes]]:
     return [[kv.key for kv in op.response_range.kvs] for op in responses if op.HasField("response_range")]
 
 
-def test_until_its_last_slice_a_transaction_leaves_nothing_behind(tmp_path: Path) -> None:
+def test_until_its_last_slice_nothing_of_a_transaction_is_seen(tmp_path: Path) -> None:
     with filled_store(tmp_path) as store:
         assert isinstance(store.backend, Backend)
         taken = 0
-        while store.current_revision == KEYS + 1:
-            steps = store.txn_steps(WRITING, slice_kvs=1)
-            for _ in range(taken):
-                next(steps)
-            assert (store.visible_revision, store.keys_total) == (KEYS + 1, KEYS)
+        before = store.range(ALL.request_range).body
+        was_deleting = False
+        for _ in store.txn_steps(WRITING, slice_kvs=1):
+            assert store.visible_revision == KEYS + 1 and store.range(ALL.request_range).body == before
             assert store.take_changes() == []
             store.backend.flush()  # raises inside of an entry
             taken += 1
-            next(steps, None)
+            was_deleting |= store.is_deleting
 
+        assert was_deleting and not store.is_deleting
         assert taken > KEYS, "it was to be cut more often"
         assert {change.revision for change in store.take_changes()} == {KEYS + 2}
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from etcdkit.base.errors import Compacted
 from etcdkit.pb import kv_pb2, rpc_pb2
 from etcdkit.state.mvcc.change import Change
+from etcdkit.state.mvcc.range_query import SLICE_KVS
 from etcdkit.state.watch.watchable_store import WatchableStore
 
 CLUSTER_ID, MEMBER_ID, TERM = 0xC1, 0xA1, 7
@@ -20,6 +22,8 @@ class FakeStore:
         self.current_revision = 1
         self.compact_revision = -1
         self.record_changes = False
+        self.unsent_revisions = 0
+        self.slice_kvs = SLICE_KVS
         self.history: list[Change] = []
         self.pending: list[Change] = []
         self.kvs: dict[bytes, list[tuple[int, kv_pb2.KeyValue | None]]] = {}
@@ -65,6 +69,16 @@ class FakeStore:
         if stop == changes[0].revision:
             stop += 1
         return [change for change in changes if change.revision < stop], stop
+
+    def is_large_revision(self, revision: int) -> bool:
+        return sum(change.revision == revision for change in self.history) > self.slice_kvs
+
+    def slices_of(self, revision: int) -> Iterator[list[Change]]:
+        changes = [change for change in self.history if change.revision == revision]
+        for at in range(0, len(changes), self.slice_kvs):
+            if revision < self.compact_revision:
+                raise Compacted
+            yield changes[at : at + self.slice_kvs]
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         if revision < self.compact_revision:

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from etcdkit.pb import kv_pb2, rpc_pb2
 from etcdkit.state.mvcc.change import Change
+from etcdkit.state.mvcc.range_query import SLICE_KVS
 from etcdkit.state.watch import delivery
 from tests.unit.state.watch.fakes import FakeStore, Harness
 
@@ -162,7 +163,7 @@ class Model:
                 break
             self.step()
             self.take([])
-        assert not self.harness.watches.has_work
+        assert not self.harness.watches.has_work and not self.harness.store.unsent_revisions
         self.harness.watches.check_invariants()
         for watches in self.watches.values():
             for watch in watches.values():
@@ -267,9 +268,10 @@ operations = st.one_of(
 
 
 @settings(max_examples=100)
-@given(st.lists(operations, min_size=5, max_size=60))
-def test_every_watcher_hears_exactly_what_it_should(script: list[tuple[Any, ...]]) -> None:
+@given(st.lists(operations, min_size=5, max_size=60), st.sampled_from([1, SLICE_KVS]))
+def test_every_watcher_hears_exactly_what_it_should(script: list[tuple[Any, ...]], slice_kvs: int) -> None:
     model = Model()
+    model.harness.store.slice_kvs = slice_kvs
     model.open()
     for operation in script:
         model.run(operation)
@@ -326,6 +328,7 @@ def test_long_histories(seed: int, joined_bytes_max: int, monkeypatch: pytest.Mo
     monkeypatch.setattr(delivery, "JOINED_BYTES_MAX", joined_bytes_max)
     rng = random.Random(seed)
     model = Model()
+    model.harness.store.slice_kvs = (1, 2, SLICE_KVS)[seed % 3]
     model.open()
     for _ in range(200):
         model.run(draw_operation(rng))

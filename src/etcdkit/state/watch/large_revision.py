@@ -1,0 +1,62 @@
+"""A large revision: collects the responses for a revision with many events, slice by slice.
+
+A watcher gets all events of a revision at once, but to encode 100,000 of them takes a second. So each group of watchers
+with equal keys and options has a response that grows, and that is sent after the last slice.
+
+Memory is bounded. The first group always gets its response. The others share a limit; a group that exceeds it is
+postponed, and needs another pass. Its watchers are unsynced until then, so a compaction may cancel them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from typing import Final
+
+from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, UnitBuilder, WatchEvent
+
+# Events that are encoded between two yields: about 2 ms with their previous values.
+STEP_EVENTS: Final = 250
+
+
+class LargeRevision:
+    """The responses for one revision, by group."""
+
+    def __init__(self, revision: int, source: ChangeSource, *, fragment_bytes_max: int, bytes_max: int) -> None:
+        self.revision = revision
+        self.postponed: set[Hashable] = set()
+        self._source = source
+        self._fragment_bytes_max = fragment_bytes_max
+        self._room_bytes = bytes_max
+        self._responses: dict[Hashable, UnitBuilder] = {}
+        self._step_events = 0
+
+    def add_steps(self, group: Hashable, events: list[WatchEvent], bits: int) -> Iterator[None]:
+        """Encode the next events of a group, whose watchers have the options `bits`."""
+        for at in range(0, len(events), STEP_EVENTS):
+            if group in self.postponed:
+                return
+            part = events[at : at + STEP_EVENTS]
+            self._add(group, part, bits)
+            self._step_events += len(part)
+            if self._step_events >= STEP_EVENTS:
+                self._step_events = 0
+                yield
+
+    def _add(self, group: Hashable, events: list[WatchEvent], bits: int) -> None:
+        events = [event for event in events if not bits & event.skip_bit]
+        if not events:
+            return
+        response = self._responses.setdefault(group, UnitBuilder(bits, self._fragment_bytes_max))
+        chunks = [event.encode_with_previous(self._source) if bits & PREV_KV else event.encode() for event in events]
+        response.add(chunks)
+        if group != next(iter(self._responses)):
+            self._room_bytes -= sum(map(len, chunks))
+            if self._room_bytes < 0:
+                self._room_bytes += response.size
+                self.postponed.add(group)
+                del self._responses[group]
+
+    def units(self, group: Hashable) -> list[Unit]:
+        """Return what the watchers of a group get: one unit, or none if they have no events or are postponed."""
+        response = self._responses.get(group)
+        return [] if response is None else [response.finish(self.revision)]
