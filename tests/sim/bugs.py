@@ -180,6 +180,9 @@ right_expire = V2Store.delete_expired_keys
 BUGS: dict[str, Bug] = {
     "a write counts as durable before it is synced": Bug(Faults(skips_sync=True)),
     "a promise leaves before what it promises is on disk": Bug(patch=Patch(RaftNode, "take_effects", promise_at_once)),
+    "a candidate asks for votes before its term is on disk": Bug(
+        patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=None, first=2796
+    ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
     "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=408),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),

@@ -29,7 +29,7 @@ def main(name: str) -> int:
     bug = BUGS[name]
     with bug.planted():
         for seed in range(bug.first, bug.first + SEEDS_MAX):
-            fault = run_seed(seed, faults=bug.faults, settings=bug.world(seed)).fault
+            fault = run_seed(seed, faults=bug.faults, settings=bug.world(seed) if bug.world else None).fault
             if fault:
                 print(f"seed {seed}: {fault}")
                 return 0

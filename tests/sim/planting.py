@@ -165,7 +165,7 @@ class Bug:
 
     faults: Faults = field(default_factory=Faults)
     patch: Patch | None = None
-    world: Callable[[int], Settings] = usual
+    world: Callable[[int], Settings] | None = usual  # None: exactly the run of `make sim`
     first: int = 0
 
     @contextmanager

@@ -28,7 +28,7 @@ def test_a_planted_bug_is_found(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "choose",
-    sorted({bug.world for bug in BUGS.values() if bug.world is not usual}, key=str),
+    sorted({bug.world for bug in BUGS.values() if bug.world and bug.world is not usual}, key=str),
     ids=lambda value: value.__name__,
 )
 def test_the_settings_made_for_bugs_show_no_fault_without_them(choose: Callable[[int], Settings]) -> None:

@@ -90,6 +90,12 @@ class SharedHistory:
                 f"which was committed in term {self._committed_in[index]}"
             )
 
+    def check_start(self, member: int, term: int) -> None:
+        """Check the term that a member finds on its disk: it must not be able to win a term twice."""
+        for led, leader in self._leaders.items():
+            if leader == member and led > term:
+                raise InvariantError(f"{member} led term {led}, and starts again in term {term}")
+
     def note_commits(self, raft: Raft) -> None:
         """Record and check a commit index. The leader reports it first: the other members learn it from the leader."""
         committed = raft.log.committed

@@ -53,6 +53,7 @@ class ObservedServer(Server):
         compactor: Compactor | None,
     ) -> None:
         self._context = context
+        context.history.check_start(recovered.member_id, recovered.hard_state.term)
         super().__init__(environment, settings, recovered, as_any(backend), compactor)
         self.raft_core = self.raft._raft
 

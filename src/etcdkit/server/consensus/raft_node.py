@@ -24,7 +24,7 @@ from typing import Any
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Message, Snapshot
-from etcdkit.raft.constants import LEADER, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MSG_STORAGE_APPEND_RESP
+from etcdkit.raft.constants import LEADER, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MSG_STORAGE_APPEND_RESP, MSG_VOTE
 from etcdkit.raft.rawnode import RawNode
 from etcdkit.raft.status import FullStatus
 from etcdkit.raft.storage import MemoryStorage
@@ -196,7 +196,20 @@ class RaftNode:
                 effects.apply = Apply(message.entries, message.responses)
             else:
                 effects.messages.append(message)
+        if effects.write is not None and effects.messages:
+            self._delay_vote_requests(effects, effects.write)
         return effects
+
+    def _delay_vote_requests(self, effects: Effects, write: Write) -> None:
+        """Ask for votes only when the new term is on disk, as etcd does.
+
+        Otherwise the votes of others can make a leader that forgets its term in a power cut. It could win the same term
+        again, and give the same index and term to other entries.
+        """
+        requests = [message for message in effects.messages if message.type == MSG_VOTE]
+        if requests:
+            effects.messages = [message for message in effects.messages if message.type != MSG_VOTE]
+            write.responses = write.responses + requests
 
     def _take_durable_responses(self) -> Effects | None:
         if not self._durable_responses:

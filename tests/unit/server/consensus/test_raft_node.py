@@ -392,3 +392,16 @@ def test_a_received_snapshot_moves_what_is_applied() -> None:
     assert (member.applied_index, member.committed_index, storage.last_index()) == (40, 40, 40)
     with pytest.raises(InvariantError, match="from 40 to snapshot 40"):
         member.restored(snapshot)
+
+
+def test_a_candidate_asks_for_votes_only_when_its_term_is_on_disk() -> None:
+    member, _ = make_member((1, OTHER, 3))
+    member.campaign()
+    settle(member)
+    member.step(Message(MSG_PRE_VOTE_RESP, to=1, from_=OTHER, term=2))
+
+    (effects,) = drain(member)
+    assert effects.messages == [] and effects.write is not None
+    member.persisted(effects.write)
+
+    assert [message.type for later in drain(member) for message in later.messages] == [MSG_VOTE, MSG_VOTE]
