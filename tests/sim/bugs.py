@@ -184,7 +184,7 @@ BUGS: dict[str, Bug] = {
         patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=None, first=2796
     ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=408),
+    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=190),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
@@ -195,7 +195,7 @@ BUGS: dict[str, Bug] = {
         patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=30
     ),
     "a hard state goes back behind a commit that was noted": Bug(
-        patch=Patch(Encoder, "encode", note_older_commit), world=stopping, first=12
+        patch=Patch(Encoder, "encode", note_older_commit), world=stopping
     ),
     "a last write that lost its first sectors is refused": Bug(
         patch=Patch(Segment, "_has_later_write", refuse_any_hole), world=torn_wide
