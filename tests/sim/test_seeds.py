@@ -54,3 +54,10 @@ def test_a_seed_is_the_same_run_in_every_process() -> None:
 
 def test_seeds_differ() -> None:
     assert run_seed(1).digest != run_seed(2).digest
+
+
+def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
+    """As in etcd. Such a run is counted, and is no fault."""
+    outcome = run_seed(3734)
+
+    assert (outcome.fault, outcome.counts["stranded"]) == ("", 1)

@@ -17,7 +17,7 @@ from etcdkit.sim.runner import run_seeds
 # A long run says how far it is after so many.
 PROGRESS_SEEDS = 1_000
 # Event kinds of the summary line. They show whether the seeds caused enough faults.
-TOLD_KINDS = ("crash", "pause", "cut", "storm", "leader", "install", "conf")
+TOLD_KINDS = ("crash", "pause", "cut", "storm", "leader", "install", "conf", "stranded")
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

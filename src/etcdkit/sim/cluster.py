@@ -60,6 +60,8 @@ class SimulatedCluster:
         self.disks: dict[int, Disk] = {}
         self.processes: dict[int, SimulatedProcess] = {}
         self.removed: set[int] = set()
+        # For each requested change: the voters that its quorum check saw, and the URL to add or the id to remove.
+        self._checked: set[tuple[frozenset[int], str | int]] = set()
         self._absent_urls: set[str] = set()  # of members that were added and never start
         # Mean delays before a member that died by itself restarts; one of them is drawn.
         self.restart_seconds: tuple[float, ...] = (0.05, 1.0)
@@ -217,6 +219,7 @@ class SimulatedCluster:
     def add_member(self, through: SimulatedProcess, *, is_learner: bool, is_absent: bool = False) -> None:
         """Add a member. It starts once it is in the configuration: see `_start_added`; but an absent one never does."""
         url = self._make_url()
+        self._checked.add((frozenset(through.server.raft.conf_state.voters), url))
         if is_absent:
             self._absent_urls.add(url)
         changes = through.server.cluster.reconfiguration
@@ -237,7 +240,19 @@ class SimulatedCluster:
             lambda members: learner in self.disks and learner in [m.id for m in members if not m.is_learner],
         )
 
+    def has_lost_quorum_by_race(self) -> bool:
+        """Return whether the voters that ever ran are no majority, after two changes that did not see each other.
+
+        As in etcd, a change is checked when it is requested, not when it is applied.
+        """
+        server = max([process.server for process in self.processes.values()], key=lambda one: one.raft.applied_index)
+        voters = server.raft.conf_state.voters
+        urls = {url for member in server.membership.get_members() for url in member.peer_urls}
+        seen = [old for old, what in self._checked if what in urls or (what in old and what not in voters)]
+        return len(set(seen)) < len(seen) and 2 * sum(voter in self.disks for voter in voters) <= len(voters)
+
     def remove_member(self, through: SimulatedProcess, member: int) -> None:
+        self._checked.add((frozenset(through.server.raft.conf_state.voters), member))
         changes = through.server.cluster.reconfiguration
         self.ask_member(
             through,

@@ -114,6 +114,16 @@ class Run:
         nemesis.start()
         self.schedule.run_until(self.settings.chaos_seconds)
         nemesis.stop()
+        try:
+            self._heal(cluster)
+        except Fault:
+            if not (cluster.processes and cluster.has_lost_quorum_by_race()):
+                raise
+            self.trace.add(0, "stranded")
+        else:
+            self._judge(cluster)
+
+    def _heal(self, cluster: SimulatedCluster) -> None:
         # A leader that cannot hand over its leadership takes seconds to stop.
         self._wait("a member did not stop", lambda: not any(each.is_stopping for each in cluster.processes.values()))
         # Without pre-votes, members that cannot win disturb the one that can, for as long as chance has it.
@@ -122,7 +132,6 @@ class Run:
         self.schedule.run_until(self.schedule.now + PEACE_SECONDS)
         self._probe(cluster)
         self._settle(cluster)
-        self._judge(cluster)
 
     def _add_clients(self, cluster: SimulatedCluster) -> None:
         for number in range(self.settings.clients):
