@@ -10,6 +10,7 @@ from typing import Final
 from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.large import LargeStore
+from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
 from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape
 from benchmarks.scenario import Row, Scenario
@@ -221,9 +222,13 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
 )
 
 
-# Only on request, by `--only large`: a round takes some minutes.
-LARGE: Final = LargeStore()
-ALL: Final = (*SCENARIOS, LARGE)
+# Only on request, by `--only large` and `--only pauses`: a round takes some minutes.
+ON_REQUEST: Final = (
+    LargeStore(),
+    LoopPauses(millions=1, target_ms=20.0),
+    LoopPauses(millions=5, target_ms=50.0),
+)
+ALL: Final = (*SCENARIOS, *ON_REQUEST)
 
 
 def all_rows() -> list[Row]:
@@ -231,7 +236,7 @@ def all_rows() -> list[Row]:
 
 
 def select(names: list[str]) -> list[Scenario]:
-    """Return the scenarios with these names; `put` selects all rows that begin with `put-`. No names: all but LARGE.
+    """Return the scenarios with these names; `put` selects all rows that begin with `put-`. No names: SCENARIOS.
 
     Raises ValueError if a name selects nothing.
     """

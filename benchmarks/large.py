@@ -12,13 +12,12 @@ import array
 import itertools
 import statistics
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from benchmarks.clients.protocol import PutterJob, ready_client
+from benchmarks.clients.protocol import ProbeJob, ready_client
 from benchmarks.member import Contender, Member
 from benchmarks.scenario import Row, Sample, Workbench, revision_of
 from benchmarks.stores import load_keys, memory_sample, quiet_memory
@@ -33,6 +32,9 @@ PAUSE_SECONDS: Final = 1.0
 TIMEOUT_SECONDS: Final = 600.0
 CURVE_POINTS: Final = 60
 PAUSE_MS_MAX: Final = 20.0
+
+Work = dict[str, Callable[[], object]]
+Calls = list[tuple[float, float]]
 
 
 def _seconds(name: str, title: str) -> Row:
@@ -84,11 +86,18 @@ class Stretches:
 
     times: dict[str, tuple[float, float]] = field(default_factory=dict)
 
-    @contextmanager
-    def note(self, name: str) -> Iterator[None]:
-        begin = time.monotonic()
-        yield
-        self.times[name] = begin, time.monotonic()
+    def run(self, work: Work) -> None:
+        """Do each piece of work, in their order."""
+        for name, step in work.items():
+            time.sleep(PAUSE_SECONDS)  # a call that waited for the last piece of work must not count for this one
+            begin = time.monotonic()
+            step()
+            self.times[name] = begin, time.monotonic()
+
+    def calls_within(self, name: str, calls: Calls) -> Calls:
+        """Return (seconds since the work began, milliseconds) of the calls that were under way during a piece of it."""
+        begin, end = self.times[name]
+        return [(at - begin, seconds * 1000) for at, seconds in calls if at <= end and at + seconds >= begin]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,14 +121,14 @@ class LargeStore:
             load_keys(member, keys)
             samples[MEMORY.name] = memory_sample(quiet_memory(bench, member))
             file = bench.folder / "puts"
-            with ready_client("putter", PutterJob(address=member.address, keys=keys, file=str(file))) as putter:
+            with ready_client("probe", ProbeJob(address=member.address, keys=keys, file=str(file))) as putter:
                 putter.begin()
-                _maintain(bench, member, client, stretches)
+                stretches.run(maintenance(bench, member, client))
                 putter.end()
         for name, row in STRETCH_ROWS.items():
             begin, end = stretches.times[name]
             samples[row.name] = Sample(value=end - begin)
-        return samples | _put_samples(read_puts(file), stretches)
+        return samples | _put_samples(read_calls(file), stretches)
 
 
 def _page_ms(client: Client) -> float:
@@ -132,8 +141,9 @@ def _page_ms(client: Client) -> float:
     return statistics.median(seconds) * 1000
 
 
-def _maintain(bench: Workbench, member: Member, client: Client, stretches: Stretches) -> None:
-    work: dict[str, Callable[[], object]] = {
+def maintenance(bench: Workbench, member: Member, client: Client) -> Work:
+    """Return what an operator does with a large store."""
+    return {
         "quiet": lambda: time.sleep(QUIET_SECONDS / 10 if bench.quick else QUIET_SECONDS),
         "count": lambda: [client.count() for _ in range(COUNTS)],
         "list": lambda: sum(1 for _ in itertools.islice(client.scan("", page=PAGE_KEYS), bench.count(LISTED_KEYS))),
@@ -143,33 +153,26 @@ def _maintain(bench: Workbench, member: Member, client: Client, stretches: Stret
         "compact": lambda: client.maintenance.compact(revision_of(member), physical=True),
         "defrag": lambda: client.maintenance.defragment(member.address),
     }
-    for name, step in work.items():
-        time.sleep(PAUSE_SECONDS)  # a put that waited for the last piece of work must not count for this one
-        with stretches.note(name):
-            step()
 
 
-Puts = list[tuple[float, float]]
-
-
-def read_puts(file: Path) -> Puts:
-    """Return (begin, seconds) of each put."""
+def read_calls(file: Path) -> Calls:
+    """Return (begin, seconds) of each call."""
     times = array.array("d", file.read_bytes())
     return list(zip(times[::2], times[1::2], strict=True))
 
 
-def _put_samples(puts: Puts, stretches: Stretches) -> dict[str, Sample]:
+def _put_samples(puts: Calls, stretches: Stretches) -> dict[str, Sample]:
     samples = {}
     for name, (p99, longest) in PUT_ROWS.items():
         begin, end = stretches.times[name]
-        within = [(at - begin, seconds * 1000) for at, seconds in puts if at <= end and at + seconds >= begin]
+        within = stretches.calls_within(name, puts)
         ranked = sorted(ms for _, ms in within)
         samples[p99.name] = Sample(value=ranked[len(ranked) * 99 // 100])
         samples[longest.name] = Sample(value=ranked[-1], curve=make_curve(within, end - begin))
     return samples
 
 
-def make_curve(puts: Puts, seconds: float) -> tuple[tuple[float, float], ...]:
+def make_curve(puts: Calls, seconds: float) -> tuple[tuple[float, float], ...]:
     """Return the longest put under way at each of some moments, in milliseconds; `puts` are (begin, milliseconds)."""
     step = seconds / CURVE_POINTS
     longest = [0.0] * CURVE_POINTS

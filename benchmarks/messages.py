@@ -69,8 +69,8 @@ def compare_and_put() -> bytes:
     return request.SerializeToString()
 
 
-def range_one(*, serializable: bool) -> bytes:
-    return rpc_pb2.RangeRequest(key=KEY, serializable=serializable).SerializeToString()
+def range_one(key: bytes = KEY, *, serializable: bool) -> bytes:
+    return rpc_pb2.RangeRequest(key=key, serializable=serializable).SerializeToString()
 
 
 def range_all() -> bytes:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.member import Contender, choose_contenders
+from benchmarks.pauses import LoopPauses
 from benchmarks.process import BenchError
 from benchmarks.python_clients import PythonCalls
 from benchmarks.requests import DistinctPuts
@@ -104,8 +105,7 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
 
 def _run_rounds(bench: Workbench, scenario: Scenario, results: list[Result], rounds: int) -> None:
     say(", ".join(row.title for row in scenario.rows))
-    # Those rows compare two client libraries, not servers.
-    contenders = [Contender.OURS, Contender.ETCD] if isinstance(scenario, PythonCalls) else choose_contenders()
+    contenders = _contenders_of(scenario)
     for number in range(1, rounds + 1):
         for contender in contenders:
             samples = _measure(bench, scenario, contender, results)
@@ -113,6 +113,14 @@ def _run_rounds(bench: Workbench, scenario: Scenario, results: list[Result], rou
                 result.samples[contender].append(samples[result.row.name])
             figures = ", ".join(f"{samples[row.name].value:,.4g} {row.unit}" for row in scenario.rows)
             say(f"  round {number} {contender.value:7} {figures}")
+
+
+def _contenders_of(scenario: Scenario) -> list[Contender]:
+    if isinstance(scenario, LoopPauses):  # etcd has no event loop
+        return [Contender.OURS]
+    if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
+        return [Contender.OURS, Contender.ETCD]
+    return choose_contenders()
 
 
 def _measure(bench: Workbench, scenario: Scenario, contender: Contender, results: list[Result]) -> dict[str, Sample]:

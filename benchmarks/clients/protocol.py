@@ -65,12 +65,14 @@ class WaitJob:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PutterJob:
+class ProbeJob:
     """Puts of random ones of `keys` distinct keys, until `Client.end`. `file` gets their times."""
 
     address: str
     keys: int
     file: str
+    # Serializable reads instead of puts.
+    is_reading: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,7 +120,7 @@ class Client:
 
 
 @contextmanager
-def ready_client(module: str, job: LoadJob | WatchJob | WaitJob | PutterJob | None = None) -> Iterator[Client]:
+def ready_client(module: str, job: LoadJob | WatchJob | WaitJob | ProbeJob | None = None) -> Iterator[Client]:
     """Start `benchmarks.clients.<module>` and wait until it is ready."""
     command = [sys.executable, "-m", f"benchmarks.clients.{module}"]
     if job is not None:

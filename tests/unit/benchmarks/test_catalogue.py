@@ -11,8 +11,8 @@ def names(*only: str) -> list[str]:
     return [row.name for scenario in catalogue.select(list(only)) for row in scenario.rows]
 
 
-def test_no_name_selects_everything_but_the_large_store() -> None:
-    large = names("large")
+def test_no_name_selects_everything_but_the_large_stores() -> None:
+    large = names("large", "pauses")
     assert names() + large == [row.name for row in catalogue.all_rows()]
     assert len(large) > 10
     assert len(set(names())) == len(names())

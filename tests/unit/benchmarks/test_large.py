@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks import pictures
-from benchmarks.large import PUT_ROWS, LargeStore, Stretches, _put_samples, make_curve, read_puts
+from benchmarks.large import PUT_ROWS, LargeStore, Stretches, _put_samples, make_curve, read_calls
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 from benchmarks.scenario import Sample
@@ -18,7 +18,7 @@ def test_a_put_counts_for_the_work_that_went_on_meanwhile(tmp_path: Path) -> Non
     file = tmp_path / "puts"
     file.write_bytes(array.array("d", [1.0, 0.5, 2.0, 0.001, 3.0, 0.002]).tobytes())
     stretches = Stretches({name: (1.4, 2.5) if name == "quiet" else (2.9, 4.0) for name in PUT_ROWS})
-    samples = _put_samples(read_puts(file), stretches)
+    samples = _put_samples(read_calls(file), stretches)
 
     assert samples["large-quiet-longest"].value == pytest.approx(500.0)
     assert samples["large-defrag-longest"].value == samples["large-defrag-p99"].value == pytest.approx(2.0)

@@ -1,0 +1,21 @@
+"""The scenario for pauses does all its work on a real member."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from benchmarks import large, pauses
+from benchmarks.member import Contender
+from benchmarks.scenario import Workbench
+
+
+@pytest.mark.slow
+def test_each_row_gets_a_figure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(large, "PAUSE_SECONDS", 0.0)
+    monkeypatch.setattr(pauses, "REMOVAL_SECONDS", 0.0)
+    scenario = pauses.LoopPauses(millions=1, target_ms=20.0)
+    samples = scenario.measure(Workbench(tmp_path, quick=True), Contender.OURS)
+
+    assert list(samples) == [row.name for row in scenario.rows]
