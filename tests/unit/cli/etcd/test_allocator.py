@@ -17,12 +17,35 @@ for _ in range(200):
     bytearray(1 << 20)
 print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 """
-PAGES_OF_200_MIB = 200 * (1 << 20) // 4096
+PAGES_OF_1_MIB = (1 << 20) // 4096
+
+
+def count_page_faults(script: str) -> int:
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS
+    )
+    return int(done.stdout)
 
 
 def test_freed_memory_is_used_again_without_new_pages() -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS
-    )
+    assert count_page_faults(SCRIPT) < 200 * PAGES_OF_1_MIB // 10
 
-    assert int(done.stdout) < PAGES_OF_200_MIB // 10
+
+# Free blocks between used ones return to the kernel only by malloc_trim. Then their next use needs new pages.
+TRIM_SCRIPT = """
+import resource
+from etcdkit.cli.etcd.allocator import keep_freed_memory
+from etcdkit.pb.rpc_pb2 import PutRequest
+keep_freed_memory()
+blocks = [bytearray(1 << 20) for _ in range(101)]
+del blocks[1::2]
+for _ in range(30_000):
+    PutRequest(key=b"key")
+before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+blocks += [bytearray(1 << 20) for _ in range(50)]
+print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
+"""
+
+
+def test_protobuf_does_not_trim_the_heap() -> None:
+    assert count_page_faults(TRIM_SCRIPT) < 50 * PAGES_OF_1_MIB // 10
