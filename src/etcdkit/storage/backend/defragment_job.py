@@ -9,6 +9,7 @@ content when the pointer moves, so after a crash at any moment one complete vers
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 from typing import Final, Protocol
 
 import lmdb
@@ -17,6 +18,9 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.jobs import Host, JobError
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
+
+# Large, because the thread has to wait for the interpreter lock after each read.
+READ_BYTES: Final = 8 * 1024 * 1024
 
 _WAITING: Final = 0
 _COMMITTING: Final = 1
@@ -127,9 +131,18 @@ def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[
         path = store.begin_version()
         try:
             old.env.copy(str(path), compact=True)
+            _read_into_cache(path / "data.mdb")
             return StoreVersion(path, map_size=map_size)
         except (lmdb.Error, OSError, StorageError):
             store.remove(path)
             raise
 
     return copy
+
+
+def _read_into_cache(file: Path) -> None:
+    """Read a whole file. LMDB writes its copy past the page cache, so the loop's next reads would wait for the disk."""
+    buffer = bytearray(READ_BYTES)
+    with file.open("rb", buffering=0) as opened:
+        while opened.readinto(buffer):
+            continue

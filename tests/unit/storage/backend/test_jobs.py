@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import hashlib
 import os
+import resource
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -209,6 +210,16 @@ def test_defragmentation_gives_pages_back_and_keeps_every_write(tmp_path: Path) 
     assert backend.consistent_index == writer.index
     assert not path.exists()
     backend.close()
+
+
+def test_a_defragmented_store_is_read_without_the_disk(backend: Backend) -> None:
+    writer = Writer(backend)
+    writer.write(3000)
+    drive(backend, backend.start_defragment())
+
+    before = resource.getrusage(resource.RUSAGE_THREAD).ru_majflt
+    backend.hash()
+    assert resource.getrusage(resource.RUSAGE_THREAD).ru_majflt == before
 
 
 def test_a_defragmentation_without_room_fails_and_changes_nothing(
