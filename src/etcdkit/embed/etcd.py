@@ -17,6 +17,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from etcdkit.base.errors import EtcdError
@@ -38,6 +39,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
 
 
@@ -154,8 +156,15 @@ class Etcd:
         log_closed(self._log, self.config)
 
 
-async def serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], None], until: asyncio.Event) -> None:
-    """Run a member until `until` is set.
+async def serve(
+    config: Config,
+    log: logging.Logger,
+    *,
+    on_ready: Callable[[], None],
+    until: asyncio.Event,
+    watch: Callable[[Pauses], AbstractContextManager[object]] = nullcontext,
+) -> None:
+    """Run a member until `until` is set. `watch` may report further pauses while it serves.
 
     Raise the error that stopped it before that: StorageError, OSError, InvariantError, MemberRemoved.
     """
@@ -165,7 +174,7 @@ async def serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], N
     stopping = asyncio.ensure_future(until.wait())
     failing = asyncio.ensure_future(etcd.wait_failed())
     try:
-        with watch_collections(etcd.server.pauses):
+        with watch_collections(etcd.server.pauses), watch(etcd.server.pauses):
             await asyncio.wait({stopping, failing}, return_when=asyncio.FIRST_COMPLETED)
         if failing.done():
             raise failing.result()

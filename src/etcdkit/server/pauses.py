@@ -28,11 +28,13 @@ class Pauses:
         self._log = log
         self._clock = clock
         self._logged_at: dict[str, float] = {}
+        self.total_seconds = 0.0  # of all pauses
 
-    def note(self, work: str, seconds: float) -> None:
-        """Tell how long `work` took; only what took too long is kept."""
+    def note(self, work: str, seconds: float, where: str = "") -> None:
+        """Tell how long `work` took; only what took too long is kept. `where` names its code, for the log."""
         if seconds < PAUSE_SECONDS:
             return
+        self.total_seconds += seconds
         if (work,) not in self._histograms:
             self._histograms[(work,)] = Histogram(PAUSE_BUCKETS)
         self._histograms[(work,)].observe(seconds)
@@ -40,4 +42,6 @@ class Pauses:
         if now - self._logged_at.get(work, -LOGGED_SECONDS) < LOGGED_SECONDS:
             return
         self._logged_at[work] = now
-        log_warn(self._log, "all requests had to wait for one piece of work", work=work, took=Duration(seconds))
+        place = {"where": where} if where else {}
+        text = "all requests had to wait for one piece of work"
+        log_warn(self._log, text, work=work, took=Duration(seconds), **place)

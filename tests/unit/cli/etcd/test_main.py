@@ -10,6 +10,7 @@ import stat
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,6 +18,8 @@ from typing import Any
 
 import pytest
 
+from etcdkit import Client
+from etcdkit.cli.etcd.watchdog import IDLE_CHECK_SECONDS, WAITING_SECONDS_MIN
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, free_port
 
@@ -105,6 +108,19 @@ def test_a_second_signal_does_not_cut_the_stop_short(tmp_path: Path) -> None:
 
         assert running.wait_ended() in (-signal.SIGINT, -signal.SIGTERM)
     assert running.messages()[-1] == "closed etcd server"
+
+
+def test_the_watchdog_reports_that_the_process_stood_still(tmp_path: Path) -> None:
+    with member(tmp_path) as running:
+        running.wait_logged("successfully notified init daemon")
+        with Client(f"127.0.0.1:{running.client_port}", timeout=PATIENCE_SECONDS) as client:
+            client.put("key", "the watchdog runs by now")
+        running.process.send_signal(signal.SIGSTOP)
+        os.waitpid(running.process.pid, os.WUNTRACED)
+        time.sleep(3 * (IDLE_CHECK_SECONDS + WAITING_SECONDS_MIN))
+        running.process.send_signal(signal.SIGCONT)
+
+        running.wait_logged("all requests had to wait for one piece of work")
 
 
 def test_systemd_is_told(tmp_path: Path) -> None:
