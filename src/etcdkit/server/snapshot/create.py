@@ -53,12 +53,12 @@ class SnapshotCreator:
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,
         schedule: Callable[[], None] = lambda: None,
-        is_log_needed: Callable[[], bool] = lambda: False,
+        is_log_needed: Callable[[int], bool] = lambda index: False,
     ) -> None:
         """`schedule` starts another turn, which calls `poll`. Without it, a save in steps waits for other events.
 
-        `is_log_needed`: whether a snapshot is being sent to a follower, which needs the log after it. Then the log is
-        not compacted.
+        `is_log_needed`: whether a follower needs the log up to an index, to continue after the snapshot that it gets.
+        Then the log is not compacted.
         """
         self._snapshot_count = snapshot_count
         self._catchup_entries = catchup_entries
@@ -188,6 +188,6 @@ class SnapshotCreator:
             return
         self._raft_storage.create_snapshot(snapshot.index, snapshot.conf_state, snapshot.data)
         compact_index = max(1, snapshot.index - self._catchup_entries)
-        if compact_index > self._raft_storage.first_index() and not self._is_log_needed():
+        if compact_index > self._raft_storage.first_index() and not self._is_log_needed(compact_index):
             self._dropped += self._raft_storage.compact(compact_index)
             log_info(self._log, "compacted Raft logs", compact_index=compact_index)

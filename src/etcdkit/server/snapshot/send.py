@@ -6,9 +6,10 @@ The snapshot is newer than the one in raft's message: it has the state at the ti
 configuration and v2 store are taken together, between two entries. The follower answers with the newer index, which
 raft accepts.
 
-The log keeps its entries during exports and transfers, so that the follower can continue with the log afterwards.
+The log keeps its entries during the export, the transfer and the installation, so that the follower can continue with
+the log afterwards. Otherwise a follower of a large, busy store would need one snapshot after the other, for ever.
 
-Upstream: createMergedSnapshotMessage.
+Upstream: createMergedSnapshotMessage, sendMergedSnap.
 """
 
 from __future__ import annotations
@@ -32,6 +33,10 @@ from etcdkit.storage.backend.jobs import JobError
 
 # Each needs disk space for a copy of the store until the follower has received it; further followers wait.
 SENDS_AT_ONCE_MAX: Final = 2
+# The log is kept in memory, so a follower has only a limited time to catch up: upstream's releaseDelayAfterSnapshot,
+# and more for a large file. The rate is a third of what was measured with five million keys.
+CATCH_UP_SECONDS: Final = 30.0
+INSTALL_BYTES_PER_SECOND: Final = 10_000_000
 
 
 class SnapshotTransport(Protocol):
@@ -40,6 +45,9 @@ class SnapshotTransport(Protocol):
     def send_snapshot(
         self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
     ) -> None: ...
+
+    def active_since(self, member_id: int, /) -> float | None:
+        """Return the time since which a member is connected; None if it is not."""
 
 
 class SnapshotSender:
@@ -55,6 +63,7 @@ class SnapshotSender:
         transport: SnapshotTransport,
         report_failure: Callable[[int], None],
         scratch: ScratchFolder,
+        clock: Callable[[], float],
         log: logging.Logger,
     ) -> None:
         self._backend = backend
@@ -64,9 +73,21 @@ class SnapshotSender:
         self._transport = transport
         self._report_failure = report_failure
         self._scratch = scratch
+        self._clock = clock
         self._log = log
         self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
         self.in_flight = 0  # exports and transfers
+        self._catch_up_until: dict[int, float] = {}  # by the id of each follower that has received a snapshot
+
+    def is_log_needed(self, index: int) -> bool:
+        """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
+        now, progress = self._clock(), self._raft.status().progress
+        self._catch_up_until = {
+            member_id: until
+            for member_id, until in self._catch_up_until.items()
+            if now < until and member_id in progress and self._transport.active_since(member_id) is not None
+        }
+        return self.in_flight > 0 or any(progress[member_id].match < index for member_id in self._catch_up_until)
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
@@ -130,4 +151,5 @@ class SnapshotSender:
 
         self._transport.send_snapshot(message, str(path), size_bytes, finish)
         if await done:
+            self._catch_up_until[message.to] = self._clock() + CATCH_UP_SECONDS + size_bytes / INSTALL_BYTES_PER_SECOND
             log_info(self._log, "sent merged snapshot", **fields)

@@ -53,6 +53,7 @@ class Snapshots:
             transport=network,
             report_failure=lambda member_id: raft_loop.report_snapshot(member_id, False),
             scratch=environment.scratch,
+            clock=environment.loop.time,
             log=environment.log,
         )
         self._creator = SnapshotCreator(
@@ -70,7 +71,7 @@ class Snapshots:
             disk=environment.disk,
             schedule=raft_loop.schedule,
             on_failure=raft_loop.fail,
-            is_log_needed=lambda: self._sender.in_flight > 0,
+            is_log_needed=self._sender.is_log_needed,
             log=environment.log,
         )
         self._installer = SnapshotInstaller(

@@ -12,8 +12,8 @@ from typing import Any
 from etcdkit.base.log import silent_logger
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
-from etcdkit.raft.constants import MSG_SNAP
-from etcdkit.server.snapshot.send import SENDS_AT_ONCE_MAX, SnapshotSender
+from etcdkit.raft.constants import MSG_APP_RESP, MSG_SNAP
+from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, SENDS_AT_ONCE_MAX, SnapshotSender
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
@@ -36,6 +36,10 @@ class HeldNetwork(RecordingNetwork):
         super().__init__(**kwargs)
         self.carried: list[tuple[Message, Path, int]] = []
         self.done: list[Callable[[bool], None]] = []
+        self.is_connected = True
+
+    def active_since(self, member_id: int) -> float | None:
+        return 0.0 if self.is_connected else None
 
     def send_snapshot(
         self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
@@ -54,6 +58,7 @@ class Leader:
         assert isinstance(member.network, HeldNetwork)
         self.member, self.network = member, member.network
         self.failed: list[int] = []
+        self.now = 0.0
         self.sender = SnapshotSender(
             backend=member.backend,
             v2store=member.state.v2store,
@@ -62,6 +67,7 @@ class Leader:
             transport=self.network,
             report_failure=self.failed.append,
             scratch=member.environment.scratch,
+            clock=lambda: self.now,
             log=silent_logger(),
         )
         self.tasks: list[asyncio.Task[None]] = []
@@ -239,7 +245,7 @@ def test_the_number_of_snapshots_sent_at_once_is_limited(tmp_path: Path) -> None
     run(scenario())
 
 
-def test_the_log_is_kept_while_a_snapshot_is_sent(tmp_path: Path) -> None:
+def test_the_log_is_kept_until_the_follower_has_installed_the_snapshot(tmp_path: Path) -> None:
     """The follower needs the entries after it."""
 
     async def scenario() -> None:
@@ -261,6 +267,34 @@ def test_the_log_is_kept_while_a_snapshot_is_sent(tmp_path: Path) -> None:
             leader.network.done[0](True)
             await until(lambda: member.snapshots._sender.in_flight == 0)
             await take_snapshot()
+            assert storage.first_index() == 1
+
+            await member.put(11)
+            acknowledged = member.raft.last_index
+            member.raft_loop.receive(
+                Message(MSG_APP_RESP, member.member_id, FOLLOWER.id, member.raft.term, index=acknowledged)
+            )
+            assert not member.snapshots._sender.is_log_needed(acknowledged)
+            assert member.snapshots._sender.is_log_needed(acknowledged + 1)
+
+            leader.network.is_connected = False
+            await take_snapshot()
             assert storage.first_index() > 1
+
+    run(scenario())
+
+
+def test_the_log_is_not_kept_for_ever_for_a_follower_that_does_not_catch_up(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_leader(tmp_path) as leader:
+            task = leader.begin()
+            await leader.wait_carried(1)
+            leader.network.done[0](True)
+            await task
+
+            leader.now = CATCH_UP_SECONDS
+            assert leader.sender.is_log_needed(1), "the size of the file gives more time"
+            leader.now += 1
+            assert not leader.sender.is_log_needed(1)
 
     run(scenario())
