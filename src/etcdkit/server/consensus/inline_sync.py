@@ -6,11 +6,16 @@ event loop. So after slow inline syncs the disk thread gets the next writes, and
 A slow sync may also mean a busy machine: the disk was fast, but the process had to wait for a CPU core. Then the thread
 is worse, because its two wake-ups wait for a core as well. This shows in the thread's overhead (its total time without
 the sync), so the limit for inline syncs grows by that overhead.
+
+A stall is a sync that alone is a pause for all clients. Stalls come in series, while another program writes much: after
+one, the thread gets all writes until the disk has been calm for a while.
 """
 
 from __future__ import annotations
 
 from typing import Final
+
+from etcdkit.server.pauses import PAUSE_SECONDS
 
 # Slower inline syncs delay all requests too much.
 SYNC_SECONDS_MAX: Final = 0.001
@@ -19,6 +24,8 @@ PENALTY_WRITES: Final = 64
 SMOOTHING: Final = 8
 # One sync counts for at most so many times the limit.
 COUNTED_MAX: Final = 2.0
+# About a second of one client's puts.
+CALM_WRITES: Final = 2000
 
 
 class InlineSync:
@@ -28,10 +35,11 @@ class InlineSync:
         self._seconds = 0.0  # of an inline sync, moving average
         self._overhead_seconds = 0.0  # of the thread, moving average
         self._penalty = 0  # so many next writes go to the thread
+        self._writes_until_calm = 0  # the same after a stall
 
     @property
     def is_allowed(self) -> bool:
-        return self._penalty == 0
+        return self._penalty == 0 and self._writes_until_calm == 0
 
     def note_inline(self, seconds: float) -> None:
         """Record the duration of a sync on the event loop."""
@@ -39,10 +47,13 @@ class InlineSync:
         self._seconds += (min(seconds, COUNTED_MAX * limit) - self._seconds) / SMOOTHING
         if self._seconds > limit:
             self._penalty = PENALTY_WRITES
+        if seconds >= PAUSE_SECONDS:
+            self._writes_until_calm = CALM_WRITES
 
     def note_thread(self, total_seconds: float, sync_seconds: float) -> None:
         """Record a write on the disk thread: `total_seconds` from submit to result, `sync_seconds` of that on disk."""
         self._overhead_seconds += (total_seconds - sync_seconds - self._overhead_seconds) / SMOOTHING
+        self._writes_until_calm = CALM_WRITES if sync_seconds >= PAUSE_SECONDS else max(0, self._writes_until_calm - 1)
         if self._penalty:
             self._penalty -= 1
             if self._seconds <= self._limit():

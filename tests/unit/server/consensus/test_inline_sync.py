@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.server.consensus.inline_sync import PENALTY_WRITES, SMOOTHING, SYNC_SECONDS_MAX, InlineSync
+from etcdkit.server.consensus.inline_sync import CALM_WRITES, PENALTY_WRITES, SMOOTHING, SYNC_SECONDS_MAX, InlineSync
+from etcdkit.server.pauses import PAUSE_SECONDS
 
 SLOW = 10 * SYNC_SECONDS_MAX
 QUICK = SYNC_SECONDS_MAX / 10
@@ -21,7 +22,18 @@ def test_it_begins_here_and_one_slow_sync_changes_nothing() -> None:
     sync = InlineSync()
     assert sync.is_allowed
 
-    sync.note_inline(1000 * SLOW)
+    sync.note_inline(0.9 * PAUSE_SECONDS)
+
+    assert sync.is_allowed
+
+
+def test_after_a_stall_the_thread_writes_until_the_disk_is_calm() -> None:
+    sync = InlineSync()
+    sync.note_inline(PAUSE_SECONDS)
+
+    for seconds in [QUICK] * (CALM_WRITES - 1) + [PAUSE_SECONDS] + [QUICK] * CALM_WRITES:
+        assert not sync.is_allowed
+        sync.note_thread(seconds, seconds)
 
     assert sync.is_allowed
 

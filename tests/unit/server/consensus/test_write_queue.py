@@ -146,7 +146,7 @@ def test_after_slow_syncs_on_the_event_loop_the_next_ones_run_on_the_disk_thread
             forget_events(member)
             propose(member, 1)
             await member.wait_quiet()
-            now_step[0] = 1000 * SYNC_SECONDS_MAX  # one that is very slow counts no more
+            now_step[0] = 8 * SYNC_SECONDS_MAX  # a slower one counts no more, unless it is a stall
             propose(member, 1)
             await member.wait_quiet()
             assert DISK_THREAD not in member.wal.threads
