@@ -381,7 +381,7 @@ class Server:
     # -- what happens to a member
 
     def after_turn(self, applied_index: int) -> None:
-        """All entries that can be applied now are applied: tell everybody who waits for them."""
+        """All entries that can be applied now are applied: answer the requests and watches that wait for them."""
         self.service.answer_reads(applied_index)
         if self.store.record_changes:
             changes = self.store.take_changes()

@@ -82,7 +82,7 @@ class HistoryCheck:
     def _write(self, number: int) -> None:
         operation = self._operations.get(number)
         if operation is None:
-            self.faults.append(f"the log holds #{number}, which nobody asked for")
+            self.faults.append(f"the log holds #{number}, which no client asked for")
             return
         if number in self._written:
             self.faults.append(f"applied twice: {operation}")
@@ -174,4 +174,4 @@ class HistoryCheck:
 
     def _check_not_before_asked(self, operation: ClientOperation, floor: int) -> None:
         if operation.number in self._changed and self._written[operation.number] <= floor:
-            self.faults.append(f"seen before it was asked for: somebody was told of revision {floor}: {operation}")
+            self.faults.append(f"seen before it was asked for: a client got revision {floor}: {operation}")

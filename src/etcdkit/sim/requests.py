@@ -135,7 +135,7 @@ class AuthChange:
 
 
 Request = Put | Delete | Range | Txn | Compact | V2Call | LeaseGrant | LeaseRevoke | Renew | AlarmCall | AuthChange
-Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): nobody
+Login = tuple[bytes, int]  # user, and the auth revision at which it logged in; (b"", 0): no user
 Response = tuple[Any, ...]  # see `read_answer`
 Item = tuple[bytes, bytes, int, int, int]  # key, value, create revision, mod revision, version
 

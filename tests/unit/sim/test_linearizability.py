@@ -80,7 +80,7 @@ GOOD: dict[str, tuple[list[ClientOperation], list[int]]] = {
 BAD: dict[str, tuple[list[ClientOperation], list[int], str]] = {
     "lost": ([PUT_1], [], "acknowledged and lost"),
     "twice": ([PUT_1], [1, 1], "applied twice"),
-    "from nowhere": ([], [7], "nobody asked for"),
+    "from nowhere": ([], [7], "no client asked for"),
     "refused and done": ([lost(1, Put(b"k", b"1"), 1, REFUSED)], [1], "refused and done"),
     "a stale read": ([PUT_1, op(2, READ, 3, 4, 1, ("found", ()))], [1], "old: revision 2"),
     "two reads in the wrong order": (
