@@ -91,6 +91,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
     """Watch the running event loop until the block ends. It must run on the main thread."""
     loop = asyncio.get_running_loop()
     watchdog = Watchdog(pauses)
+    timer: asyncio.Handle
 
     def check() -> None:
         nonlocal timer
@@ -102,7 +103,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
     # The handler stays after the block: a last alarm may be under way, and without a handler it would end the process.
     signal.signal(signal.SIGALRM, watchdog.on_alarm)
     signal.siginterrupt(signal.SIGALRM, False)  # system calls of C libraries continue
-    timer: asyncio.Handle = loop.call_soon(check)
+    timer = loop.call_soon(check)
     try:
         yield
     finally:
