@@ -25,8 +25,8 @@ from etcdkit.testing.ports import free_port
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 # tools/clients.sh unpacks it there.
 DEBIAN_ETCD: Final = REPOSITORY / ".clients/debian/usr/bin/etcd"
-# etcd needs about four seconds for a million keys on the machine of docs/benchmarks.md.
-START_SECONDS_MAX: Final = 120.0
+# A new member needs minutes to get five million keys.
+START_SECONDS_MAX: Final = 600.0
 # The pause between two requests to /health, and so the precision of the start time.
 HEALTH_PAUSE_SECONDS: Final = 0.005
 

@@ -18,7 +18,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
@@ -34,7 +34,7 @@ from etcdkit.storage.backend.jobs import JobError
 # Each needs disk space for a copy of the store until the follower has received it; further followers wait.
 SENDS_AT_ONCE_MAX: Final = 2
 # The log is kept in memory, so a follower has only a limited time to catch up: upstream's releaseDelayAfterSnapshot,
-# and more for a large file. The rate is a third of what was measured with five million keys.
+# and more for a large file. The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
 INSTALL_BYTES_PER_SECOND: Final = 10_000_000
 
@@ -48,6 +48,13 @@ class SnapshotTransport(Protocol):
 
     def active_since(self, member_id: int, /) -> float | None:
         """Return the time since which a member is connected; None if it is not."""
+
+
+class _Received(NamedTuple):
+    """The last snapshot that a follower has received."""
+
+    snapshot_index: int
+    catch_up_until: float
 
 
 class SnapshotSender:
@@ -77,17 +84,18 @@ class SnapshotSender:
         self._log = log
         self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
         self.in_flight = 0  # exports and transfers
-        self._catch_up_until: dict[int, float] = {}  # by the id of each follower that has received a snapshot
+        self._received: dict[int, _Received] = {}  # by the id of the follower
 
     def is_log_needed(self, index: int) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
-        now, progress = self._clock(), self._raft.status().progress
-        self._catch_up_until = {
-            member_id: until
-            for member_id, until in self._catch_up_until.items()
-            if now < until and member_id in progress and self._transport.active_since(member_id) is not None
-        }
-        return self.in_flight > 0 or any(progress[member_id].match < index for member_id in self._catch_up_until)
+        for member_id, progress in self._raft.status().progress.items():
+            received = self._received.get(member_id)
+            if received is None or progress.match >= index or self._clock() >= received.catch_up_until:
+                continue
+            # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
+            if progress.match < received.snapshot_index or self._transport.active_since(member_id) is not None:
+                return True
+        return self.in_flight > 0
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
@@ -151,5 +159,6 @@ class SnapshotSender:
 
         self._transport.send_snapshot(message, str(path), size_bytes, finish)
         if await done:
-            self._catch_up_until[message.to] = self._clock() + CATCH_UP_SECONDS + size_bytes / INSTALL_BYTES_PER_SECOND
+            until = self._clock() + CATCH_UP_SECONDS + size_bytes / INSTALL_BYTES_PER_SECOND
+            self._received[message.to] = _Received(message.snapshot.index, until)
             log_info(self._log, "sent merged snapshot", **fields)

@@ -266,9 +266,11 @@ def test_the_log_is_kept_until_the_follower_has_installed_the_snapshot(tmp_path:
 
             leader.network.done[0](True)
             await until(lambda: member.snapshots._sender.in_flight == 0)
+            leader.network.is_connected = False
             await take_snapshot()
             assert storage.first_index() == 1
 
+            leader.network.is_connected = True
             await member.put(11)
             acknowledged = member.raft.last_index
             member.raft_loop.receive(
