@@ -6,12 +6,15 @@ import os
 import subprocess
 import sys
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
 from etcdkit.sim.__main__ import describe_failure
 from etcdkit.sim.run import run_seed
 from etcdkit.sim.runner import run_seeds
+from etcdkit.sim.settings import MEMBERS
+from tests.sim.server_bugs import changing
 
 SEEDS = 60
 DIGEST_SEEDS = (1, 2, 3, 5, 8)
@@ -58,6 +61,9 @@ def test_seeds_differ() -> None:
 
 def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
     """As in etcd. Such a run is counted, and is no fault."""
-    outcome = run_seed(3734)
+    hasty = replace(
+        changing(6), troubles=(MEMBERS,), trouble_seconds=0.05, delay_seconds=0.03, chaos_seconds=3.0, clients=1
+    )
+    outcome = run_seed(6, settings=hasty)
 
     assert (outcome.fault, outcome.counts["stranded"]) == ("", 1)
