@@ -28,6 +28,8 @@ CHECK_SECONDS: Final = 0.01
 # To wake an idle member that often would triple its use of the processor.
 IDLE_CHECK_SECONDS: Final = 0.1
 IDLE_CPU_SHARE: Final = 0.05
+# A delay is the member's own work if its thread ran for this share of it.
+WORK_CPU_SHARE: Final = 0.75
 # Shorter waits for a core are normal on a busy machine. This is the default interval of heartbeats.
 WAITING_SECONDS_MIN: Final = 0.1
 FRAMES_MAX: Final = 4
@@ -66,7 +68,7 @@ class Watchdog:
         pauses, last, usage = self._pauses, self._usage, self._read()
         seconds, cpu_seconds = usage.seconds - last.seconds, usage.cpu_seconds - last.cpu_seconds
         delay = seconds - self._interval_seconds - (pauses.total_seconds - self._reported_seconds)
-        if cpu_seconds > delay / 2:
+        if cpu_seconds > WORK_CPU_SHARE * delay:
             pauses.note(OTHER_WORK, delay, self._where)
         elif usage.major_faults > last.major_faults:
             pauses.note(PAGE_FAULTS, delay, self._where)
