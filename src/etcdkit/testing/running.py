@@ -15,7 +15,7 @@ from etcdkit.testing.target import Target
 
 
 class NotEmpty(RuntimeError):
-    """The etcd has keys, which may be somebody's: tests would delete them."""
+    """The etcd has keys, which may be in use: tests would delete them."""
 
 
 class RunningEtcd(Access):

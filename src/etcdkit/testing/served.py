@@ -92,7 +92,7 @@ class Served(Access, Generic[AnyMember]):
 
     def stop(self) -> None:
         """End it and remove its data. Idempotent."""
-        # Killed, because nobody needs the data; and a leader that stops cleanly would first look for a successor.
+        # Killed, because the data is not needed; and a leader that stops cleanly would first look for a successor.
         for member in self.members:
             member.kill()
         if self._folder is not None:

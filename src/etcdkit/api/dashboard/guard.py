@@ -6,7 +6,7 @@ A browser sends requests of every page that its user has open. So the dashboard 
     Origin, Sec-Fetch-Site    if the browser sends them, they must name this very origin
     Host                      a name that an attacker points to this machine (DNS rebinding, CVE-2018-5702) is refused
 
-A member expects the header with the value 1. `etcdctl dashboard` lends its user to whoever calls it, so there the value
+A member expects the header with the value 1. `etcdctl dashboard` lends its user to every caller, so there the value
 is a secret that only the printed URL contains; without it, another program on the machine gets 403.
 """
 

@@ -1,4 +1,4 @@
-"""One key: its value and its history; saving only if nobody else has changed it; deleting."""
+"""One key: its value and its history; saving only if it has not changed meanwhile; deleting."""
 
 from __future__ import annotations
 

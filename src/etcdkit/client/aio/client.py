@@ -239,7 +239,7 @@ class AsyncClient:
         return AsyncLease(self, ttl)
 
     def lock(self, name: Text, *, ttl: int = 10, timeout: float | None = None) -> AsyncLock:
-        """Return a lock. Its block begins when nobody else holds it; after `timeout` seconds TimeoutError is raised.
+        """Return a lock. Its block begins when the lock is free; after `timeout` seconds TimeoutError is raised.
 
         ```python
         async with client.lock("job", ttl=10) as lock:

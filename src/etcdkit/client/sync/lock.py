@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class Lock:
-    """An exclusive lock for the time of a block, which begins as soon as nobody else holds it.
+    """An exclusive lock for the time of a block, which begins as soon as the lock is free.
 
     ```python
     with client.lock("job", ttl=10) as lock:
@@ -33,7 +33,7 @@ class Lock:
     ```
 
     `revision` grows from holder to holder: a storage that refuses smaller numbers is safe from a holder that
-    was paused. `lost` is set when the lock may have gone to somebody else, for example after a cut connection.
+    was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
     """
 
     def __init__(self, client: Client, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
