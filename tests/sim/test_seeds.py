@@ -67,3 +67,7 @@ def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
     outcome = run_seed(6, settings=hasty)
 
     assert (outcome.fault, outcome.counts["stranded"]) == ("", 1)
+
+
+def test_a_new_member_that_a_slow_leader_does_not_know_yet_is_no_stranger() -> None:
+    assert run_seed(8010).fault == ""

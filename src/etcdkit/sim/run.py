@@ -182,12 +182,20 @@ class Run:
                 return False
         return True
 
+    def _is_led_by_newest(self, cluster: SimulatedCluster) -> bool:
+        """Like `_is_led`, and no member has applied more than the leader."""
+        leader = cluster.leader()
+        is_newest = leader is not None and leader.server.raft.applied_index >= cluster.history.last_index
+        return is_newest and self._is_led(cluster)
+
     def _probe(self, cluster: SimulatedCluster) -> None:
         """Check that every member answers a write and a linearizable read."""
         for client in cluster.clients:
             client.is_stopped = True
         self._wait("clients without an answer", lambda: all(client.is_idle for client in cluster.clients))
         self._wait("no leader after all", lambda: self._is_led(cluster))
+        # A leader with a slow disk may not know a new member yet, although others have applied the change.
+        self._wait("the leader did not catch up", lambda: self._is_led_by_newest(cluster), CATCHING_UP_SECONDS)
         self._drop_strangers(cluster)
         # A cluster that has grown from one member to two commits nothing until the second has the whole log.
         self._wait("members did not catch up", lambda: _have_caught_up(cluster), CATCHING_UP_SECONDS)
