@@ -25,8 +25,8 @@ from etcdkit.testing.ports import free_port
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 # tools/clients.sh unpacks it there.
 DEBIAN_ETCD: Final = REPOSITORY / ".clients/debian/usr/bin/etcd"
-# A new member needs minutes to get five million keys.
-START_SECONDS_MAX: Final = 600.0
+# etcd needs about four seconds for a million keys on the machine of docs/benchmarks.md.
+START_SECONDS_MAX: Final = 120.0
 # The pause between two requests to /health, and so the precision of the start time.
 HEALTH_PAUSE_SECONDS: Final = 0.005
 
@@ -128,16 +128,23 @@ def member_command(
     ]
 
 
-def wait_until_healthy(process: subprocess.Popen[bytes], port: int, log_path: Path, access: Access = OPEN) -> None:
+def wait_until_healthy(
+    process: subprocess.Popen[bytes],
+    port: int,
+    log_path: Path,
+    access: Access = OPEN,
+    *,
+    seconds_max: float = START_SECONDS_MAX,
+) -> None:
     """Request /health until it returns true."""
-    deadline = time.monotonic() + START_SECONDS_MAX
+    deadline = time.monotonic() + seconds_max
     context = access.ssl_context()
     while not is_healthy(port, context):
         if process.poll() is not None:
             tail = "\n".join(log_path.read_text(errors="replace").splitlines()[-5:])
             raise BenchError(f"the server ended with {process.returncode} while starting:\n{tail}")
         if time.monotonic() > deadline:
-            raise BenchError(f"the server is not healthy after {START_SECONDS_MAX:.0f} s")
+            raise BenchError(f"the server is not healthy after {seconds_max:.0f} s")
         time.sleep(HEALTH_PAUSE_SECONDS)
 
 

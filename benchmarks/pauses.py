@@ -142,6 +142,6 @@ def _join(folder: Path, client: Client) -> None:
     with (own / "log").open("wb") as log:
         process = start_process([*command, "--initial-cluster-state=existing"], log=log)
         try:
-            wait_until_healthy(process, port, own / "log")
+            wait_until_healthy(process, port, own / "log", seconds_max=TIMEOUT_SECONDS)
         finally:
             end_process(process)
