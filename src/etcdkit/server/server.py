@@ -443,6 +443,8 @@ class Server:
 
     def _tick(self) -> None:
         self.heartbeat_delay.tick(self.environment.loop.time())
+        # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
+        self.raft_loop.expect_disk_stalls(self.snapshots.is_copying())
         self.raft_loop.tick()
 
     def _run_slow_tasks(self) -> None:

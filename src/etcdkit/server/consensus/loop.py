@@ -170,6 +170,10 @@ class RaftLoop:
         self._raft.tick()
         self.schedule()
 
+    def expect_disk_stalls(self, is_expected: bool) -> None:
+        """While this is set, only the disk thread syncs the log."""
+        self._writes.expects_stalls = is_expected
+
     def campaign_when_applied(self) -> None:
         """Start an election once all entries known to be committed are applied, as raft requires."""
         self._wants_campaign = True

@@ -97,6 +97,7 @@ class WriteQueue:
         self._sync_here = InlineSync()
         self.inline_seconds = 0.0  # how long the loop has waited for the disk, in all
         self.is_writing = False  # the disk thread has a write, or a snapshot is being installed
+        self.expects_stalls = False  # others write so much to this disk that no sync may run on the loop
 
     @property
     def is_empty(self) -> bool:
@@ -151,6 +152,7 @@ class WriteQueue:
         return write.must_sync and (
             len(write.entries) > (INLINE_PROPOSALS_ALONE_MAX if self._raft.is_alone else INLINE_PROPOSALS_MAX)
             or write.snapshot is not None
+            or self.expects_stalls
             or not self._sync_here.is_allowed
             or not self._disk.is_idle
             or self._backend.is_disk_busy()

@@ -97,6 +97,16 @@ class SnapshotSender:
                 return True
         return self.in_flight > 0
 
+    def is_copying(self) -> bool:
+        """Return whether a snapshot is being exported, sent, or installed by a follower."""
+        if self.in_flight or not self._received:
+            return self.in_flight > 0
+        now, progress = self._clock(), self._raft.status().progress
+        self._received = {each: one for each, one in self._received.items() if now < one.catch_up_until}
+        return any(
+            each in progress and progress[each].match < one.snapshot_index for each, one in self._received.items()
+        )
+
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
         self.in_flight += 1

@@ -90,6 +90,10 @@ class Snapshots:
         """Whether this member's own snapshot was begun and is not on disk yet."""
         return self._creator.is_busy
 
+    def is_copying(self) -> bool:
+        """Return whether the state is being copied to a follower."""
+        return self._sender.is_copying()
+
     def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
         """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
         self._creator.consider(applied_index, self._state.applier.term, conf_state)

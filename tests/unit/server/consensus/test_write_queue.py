@@ -238,7 +238,7 @@ def test_with_a_learner_nothing_is_applied_before_the_sync(tmp_path: Path) -> No
     run(scenario())
 
 
-@pytest.mark.parametrize("reason", ["large", "cut", "copy of the store"])
+@pytest.mark.parametrize("reason", ["large", "cut", "copy of the store", "stalls are expected"])
 def test_a_write_that_may_take_long_goes_to_the_disk_thread(tmp_path: Path, reason: str) -> None:
     async def scenario() -> None:
         async with open_recorded(tmp_path) as (member, recorder):
@@ -247,6 +247,8 @@ def test_a_write_that_may_take_long_goes_to_the_disk_thread(tmp_path: Path, reas
                 member.wal.wal._encoder._segment_bytes = 1
             elif reason == "copy of the store":
                 member.backend.hold_commits(member.backend.start_defragment())
+            elif reason == "stalls are expected":
+                member.raft_loop.expect_disk_stalls(True)
             forget_events(member)
             member.raft_loop.propose(put_entry(member, b"k", bytes(INLINE_BYTES_MAX if reason == "large" else 1)))
             await member.wait_quiet()

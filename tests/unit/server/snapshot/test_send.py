@@ -9,6 +9,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdkit.base.log import silent_logger
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
@@ -298,5 +300,30 @@ def test_the_log_is_not_kept_for_ever_for_a_follower_that_does_not_catch_up(tmp_
             assert leader.sender.is_log_needed(1), "the size of the file gives more time"
             leader.now += 1
             assert not leader.sender.is_log_needed(1)
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("end", ["installed", "time is over"])
+def test_the_copying_lasts_until_the_follower_has_installed_the_snapshot(tmp_path: Path, end: str) -> None:
+    async def scenario() -> None:
+        async with open_leader(tmp_path) as leader:
+            member, sender = leader.member, leader.sender
+            assert not sender.is_copying()
+            task = leader.begin()
+            await leader.wait_carried(1)
+            assert sender.is_copying()
+            leader.network.done[0](True)
+            await task
+            assert sender.is_copying()
+
+            if end == "installed":
+                index = member.raft.last_index
+                member.raft_loop.receive(
+                    Message(MSG_APP_RESP, member.member_id, FOLLOWER.id, member.raft.term, index=index)
+                )
+            else:
+                leader.now = CATCH_UP_SECONDS + 1
+            assert not sender.is_copying()
 
     run(scenario())

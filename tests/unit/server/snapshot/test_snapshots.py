@@ -56,6 +56,18 @@ def test_the_log_is_kept_while_snapshots_are_sent(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_stalls_of_the_disk_are_expected_while_snapshots_are_sent(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with running_server(tmp_path) as (server, _):
+            sender, writes = server.snapshots._sender, server.raft_loop._writes
+            sender.in_flight += 1
+            await until(lambda: writes.expects_stalls)
+            sender.in_flight -= 1
+            await until(lambda: not writes.expects_stalls)
+
+    run(scenario())
+
+
 def test_watches_and_reads_continue_after_a_snapshot_of_the_leader(tmp_path: Path) -> None:
     """An earlier watcher gets the events that the snapshot brought, and the transport's peers follow it."""
 
