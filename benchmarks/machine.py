@@ -44,6 +44,12 @@ def file_system(folder: Path) -> str:
     return max(above, key=lambda mount: len(mount[1]))[2]
 
 
+def read_cpu_ticks() -> tuple[int, int]:
+    """Return the ticks of all cores so far: those that the host of a virtual machine gave to others, and all."""
+    ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+    return ticks[-1], sum(ticks)
+
+
 def commit() -> str:
     name = first_line(["git", "rev-parse", "--short", "HEAD"])
     changed = first_line(["git", "status", "--porcelain", "--untracked-files=no", "--", "src"])

@@ -1,6 +1,6 @@
 """Scenario for pauses of the event loop: the longest serializable read while a member with a large store works.
 
-    load -> the probes start -> load again, many puts, a lease, maintenance, a new member -> the probes end
+    load -> the probes start -> load again, many puts, a lease, maintenance, a new member, a deletion
 
 Such a read waits neither for the disk nor for earlier entries, so only the loop can delay it. Another probe puts all
 the time. The clients share the cores with the member: their waits for a core count, too.
@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import itertools
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
 from benchmarks.access import Access
+from benchmarks.clients.probe import call
 from benchmarks.clients.protocol import ProbeJob, ready_client
 from benchmarks.h2load import run_h2load
 from benchmarks.large import TIMEOUT_SECONDS, Stretches, Work, maintenance, read_calls
@@ -24,8 +26,10 @@ from benchmarks.process import end_process, start_process
 from benchmarks.scenario import Row, Sample, Workbench, check_equal
 from benchmarks.stores import PUTS_PER_TXN, load_keys
 from etcdkit import Client
+from etcdkit.base.errors import Timeout
 from etcdkit.pb import rpc_pb2
 from etcdkit.testing.ports import free_port
+from etcdkit.transport.grpc.blocking import BlockingChannel
 
 # Five million keys with two revisions each need more than the default of 2 GiB.
 ROOMY: Final = Access(flags=(f"--quota-backend-bytes={8 << 30}",))
@@ -34,7 +38,7 @@ PUTS: Final = 250_000
 LEASE_KEYS: Final = 100_000
 LEASE_PREFIX: Final = b"leased/"
 LEASE_SECONDS: Final = 2
-# The old store is removed after the answer to a defragmentation.
+# After their answers, a defragmentation removes the old store, and a deletion is committed.
 REMOVAL_SECONDS: Final = 3.0
 
 TITLES: Final = {
@@ -47,6 +51,7 @@ TITLES: Final = {
     "compact": "it is compacted",
     "defrag": "it is defragmented",
     "join": "it is exported to a new member",
+    "delete": "one request deletes all keys",
 }
 
 
@@ -106,12 +111,22 @@ def _make_work(bench: Workbench, folder: Path, member: Member, client: Client, k
         "lease": lambda: _expire_lease(client, bench.count(LEASE_KEYS)),
         "defrag": lambda: _defragment(client, member),
         "join": lambda: _join(folder, client),
+        "delete": lambda: _delete_all(client, member),
     }
     return {name: work[name] for name in TITLES}
 
 
 def _defragment(client: Client, member: Member) -> None:
     client.maintenance.defragment(member.address)
+    time.sleep(REMOVAL_SECONDS)
+
+
+def _delete_all(client: Client, member: Member) -> None:
+    """Delete all keys, and wait until their tombstones are on disk."""
+    with suppress(Timeout):  # five million keys take longer than a member lets a request wait
+        client.rpc.kv.delete(b"\0", from_key=True)
+    with BlockingChannel(member.address) as channel:
+        call(channel, messages.PUT_PATH, messages.put())
     time.sleep(REMOVAL_SECONDS)
 
 

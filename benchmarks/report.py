@@ -17,6 +17,7 @@ BEGIN_LARGE: Final = BEGIN.replace("ARGS=--write", 'ARGS="--only large --write"'
 END_LARGE: Final = END.replace("ARGS=--write", 'ARGS="--only large --write"')
 # Above this value the client uses all of its core, and limits the result.
 CLIENT_BUSY_MAX: Final = 0.95
+STOLEN_MAX: Final = 0.01
 NOTHING: Final = "-"
 
 HEADINGS: Final = ("what", "ours", "etcd", "unit", "ours/etcd", "target", "", "CPU us ours", "CPU us etcd", "anon MiB")
@@ -92,8 +93,12 @@ def markdown(cells: list[list[str]]) -> str:
 
 
 def notes(run: Run) -> list[str]:
-    """Return notes on the results: the client's capacity, and where it was too slow."""
+    """Return notes on the results: the client's capacity, where it was too slow, and a busy host."""
     said = [_capacity_note(run, at) for at in range(len(run.capacities))]
+    if run.stolen >= STOLEN_MAX:
+        said.append(
+            f"the host of this virtual machine took {run.stolen:.0%} of its CPU time: the longest calls include that"
+        )
     for result in run.results:
         for contender in Contender:
             busy = result.median_client_busy(contender)

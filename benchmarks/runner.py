@@ -10,6 +10,7 @@ import statistics
 from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
+from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
 from benchmarks.process import BenchError
@@ -74,6 +75,8 @@ class Run:
     rounds: int
     results: list[Result] = field(default_factory=list)
     capacities: list[Capacity] = field(default_factory=list)
+    # The share of the CPU time that the host of a virtual machine gave to others.
+    stolen: float = 0.0
 
     def result_named(self, name: str) -> Result | None:
         return next((result for result in self.results if result.row.name == name), None)
@@ -89,6 +92,7 @@ class Run:
 def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
     """Run all scenarios. A failure is noted in its row, and the others continue."""
     run = Run(rounds=rounds)
+    stolen_before, all_before = read_cpu_ticks()
     for scenario in scenarios:
         if isinstance(scenario, DistinctPuts):
             run.capacities.append(_measure_capacity(bench, scenario))
@@ -100,6 +104,8 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
             say(f"  failed: {error}")
             for result in results:
                 result.failure = str(error)
+    stolen, all_ticks = read_cpu_ticks()
+    run.stolen = (stolen - stolen_before) / max(all_ticks - all_before, 1)
     return run
 
 

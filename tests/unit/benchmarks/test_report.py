@@ -71,6 +71,11 @@ def test_a_weak_load_client_is_told_of() -> None:
     assert note.endswith("1.5 times the faster server's: LESS than the 2 asked for")
 
 
+def test_a_busy_host_is_told_of() -> None:
+    assert report.notes(Run(rounds=1, stolen=0.005)) == []
+    assert "took 19% of its CPU time" in report.notes(Run(rounds=1, stolen=0.19))[0]
+
+
 def test_only_the_written_part_of_the_document_changes(tmp_path: Path) -> None:
     path = tmp_path / "benchmarks.md"
     path.write_text(f"before\n{report.BEGIN}\nold\n{report.END}\nafter\n")
