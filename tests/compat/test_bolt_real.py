@@ -246,7 +246,7 @@ def test_a_real_etcd_serves_our_export(filled: Filled, backend: Backend, tmp_pat
 
 
 def test_writes_of_ours_reach_the_export_and_the_real_etcd(filled: Filled, backend: Backend, tmp_path: Path) -> None:
-    last = backend.scan(buckets.KEY, b"", None, 1, True)[0][0]
+    last = backend.scan(buckets.KEY, b"", None)[-1][0]
     main, _ = decode_revision(last)
     values = {}
     for number in range(1, 3001):

@@ -130,9 +130,11 @@ class VirtualBackend:
     def put(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         self.database.set(bucket, key, value)
 
-    def put_many(self, bucket: Bucket, items: dict[bytes, bytes], value_bytes: int) -> None:
-        for key, value in items.items():
-            self.put(bucket, key, value)
+    def append_records(self, parts: list[dict[bytes, bytes | None]], value_bytes: int) -> None:
+        for part in parts:
+            for key, value in part.items():
+                assert value is not None
+                self.put(buckets.KEY, key, value)
 
     def delete(self, bucket: Bucket, key: bytes) -> None:
         self.database.remove(bucket, key)
@@ -163,12 +165,10 @@ class VirtualBackend:
         table = self.database.tables[bucket]
         return [table.get(key) for key in keys]
 
-    def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, reverse: bool = False
-    ) -> list[Item]:
+    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
         table = self.database.tables[bucket]
         found: list[Item] = []
-        for key in table.irange(start, end, inclusive=(True, False), reverse=reverse):
+        for key in table.irange(start, end, inclusive=(True, False)):
             found.append((key, table[key]))
             if len(found) == limit:
                 break

@@ -74,9 +74,9 @@ class Pair:
         assert self.real.committed_index == self.virtual.committed_index
         assert self.real.term == self.virtual.term
         for bucket in buckets.ALL:
-            for start, end, limit, reverse in ((b"", None, 0, False), (b"b", b"d", 1, False), (b"a", b"d", 2, True)):
-                mine = [item for item in self.virtual.scan(bucket, start, end, limit, reverse) if is_data(item[0])]
-                theirs = [item for item in self.real.scan(bucket, start, end, limit, reverse) if is_data(item[0])]
+            for start, end, limit in ((b"", None, 0), (b"b", b"d", 1), (b"a", b"d", 2)):
+                mine = [item for item in self.virtual.scan(bucket, start, end, limit) if is_data(item[0])]
+                theirs = [item for item in self.real.scan(bucket, start, end, limit) if is_data(item[0])]
                 if bucket != buckets.META or not limit:  # the real one keeps its index apart until it commits
                     assert mine == theirs
             keys = [b"a", b"c", b"x"]

@@ -13,7 +13,7 @@ Rules
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Iterator
 from heapq import merge
 from itertools import islice
 from typing import TYPE_CHECKING
@@ -22,9 +22,8 @@ from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.mvcc.key_value import delete_event, encode_tombstone, field_prefix, key_of
+from etcdkit.state.mvcc.key_value import delete_event, encode_tombstone, field_prefix
 from etcdkit.state.mvcc.reads import end_of, read_records
-from etcdkit.storage.schema.buckets import KEY
 
 if TYPE_CHECKING:
     from etcdkit.state.mvcc.store import Store
@@ -38,7 +37,9 @@ class Deletion:
         self._store = store
         self._slice_keys = slice_keys
         self._first_sub_revision = first_sub_revision
-        self._tombstones: dict[bytes, bytes] = {}  # as the bucket `key` will have them
+        # As the bucket `key` will have them, in parts: one large dict would stop the loop each time it grows.
+        self._tombstones: list[dict[bytes, bytes | None]] = []
+        self._count = 0
         self._value_bytes = 0
         self._previous: list[bytes] = []  # the field `prev_kvs` of the answer
         self._changes: list[Change] = []
@@ -48,29 +49,25 @@ class Deletion:
         store = self._store
         slices = store.index.walk(request.key, end_of(request.range_end), self._slice_keys)
         yield from self.delete_steps(slices, request.prev_kv)
-        if store.record_changes:
-            yield from self.list_changes()
         content = self.write()
         store.counters.deletes += 1
         return Answer(store.finish_revision(), content if len(content) > 1 else b"".join(content))
 
     def keys_steps(self, keys: Iterable[bytes]) -> Generator[None, None, Answer]:
         """Delete those of `keys` that exist, in sorted order. All of them are read before the first is deleted."""
-        runs: list[list[bytes]] = []
+        runs: list[Iterator[bytes]] = []
         rest = iter(keys)
-        while run := sorted(islice(rest, self._slice_keys)):
-            runs.append(run)
+        while run := sorted(islice(rest, self._slice_keys), reverse=True):
+            runs.append(_pop_all(run))
             if len(run) == self._slice_keys:
                 yield
         ordered = iter(merge(*runs))
         yield from self.delete_steps(iter(lambda: list(islice(ordered, self._slice_keys)), []), False)
-        if self._store.record_changes:
-            yield from self.list_changes()
         self.write()
-        self._store.counters.deletes += len(self._tombstones)
+        self._store.counters.deletes += self._count
         return Answer(self._store.finish_revision(), b"")
 
-    # -- the three parts; a transaction calls them itself
+    # -- the two parts; a transaction calls them itself
 
     def delete_steps(self, slices: Iterable[list[bytes]], wants_previous: bool) -> Generator[None, None, None]:
         """Put the tombstones into the index."""
@@ -87,27 +84,34 @@ class Deletion:
             if len(keys) == self._slice_keys:
                 yield
 
-    def list_changes(self) -> Generator[None, None, None]:
-        """Make the changes for watchers. Decide last whether they are needed: a watcher may arrive at any time."""
-        revision = self._store.current_revision + 1
-        for stored in self._tombstones.values():
-            self._changes.append(Change(key_of(stored), delete_event(stored, revision), True, revision))
-            if len(self._changes) % self._slice_keys == 0:
-                yield
-
     def write(self) -> list[bytes]:
         """Put the tombstones into the backend; return the answer's content. The revision must end in the same turn."""
-        if not self._tombstones:
+        if not self._count:
             return []
-        self._store.backend.put_many(KEY, self._tombstones, self._value_bytes)
-        self._store.finish_deletion(len(self._tombstones), self._changes)
-        return [b"\x10" + encode_varint(len(self._tombstones)), *self._previous]
+        store = self._store
+        store.backend.append_records(self._tombstones, self._value_bytes)
+        store.finish_deletion(self._count, self._changes)
+        return [b"\x10" + encode_varint(self._count), *self._previous]
 
     def _delete(self, keys: list[bytes]) -> None:
         store = self._store
+        part: dict[bytes, bytes | None] = {}
+        revision = store.current_revision + 1
         for key in keys:
             if store.index.get(key) is not None:
                 store.is_deleting = True
-                stored = encode_tombstone(key)
-                self._tombstones[store.add_tombstone(key, self._first_sub_revision + len(self._tombstones))] = stored
+                stored, sub_revision = encode_tombstone(key), self._first_sub_revision + self._count
+                part[store.add_tombstone(key, sub_revision)] = stored
+                self._count += 1
                 self._value_bytes += len(stored)
+                # Also without watchers: one may arrive before the last slice. See `Store.take_changes` for the limit.
+                if sub_revision <= store.slice_kvs:
+                    self._changes.append(Change(key, delete_event(stored, revision), True, revision))
+        if part:
+            self._tombstones.append(part)
+
+
+def _pop_all(keys: list[bytes]) -> Iterator[bytes]:
+    """Yield the keys from the last to the first, and remove them: to free all at the end would be a pause."""
+    while keys:
+        yield keys.pop()

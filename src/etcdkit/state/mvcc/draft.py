@@ -14,6 +14,7 @@ from sortedcontainers import SortedDict
 
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest
+from etcdkit.state.mvcc.key_order import untracked
 from etcdkit.state.mvcc.key_value import encode_key_value
 from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail
 from etcdkit.state.mvcc.reads import end_of, read_records
@@ -47,10 +48,10 @@ class Draft:
         record = self._store.index.get(key)
         return None if record is None else self._store.backend.get(KEY, record)
 
-    def delete(self, request: DeleteRangeRequest) -> Generator[None, None, list[bytes]]:
-        """Return the keys that a delete will find, and record that they are deleted."""
+    def delete(self, request: DeleteRangeRequest, *, is_last: bool) -> Generator[None, None, list[bytes]]:
+        """Return the keys that a delete will find. Record that they are deleted, unless nothing is read after it."""
         keys = yield from self._find_keys(request.key, request.range_end)
-        for count, key in enumerate(keys, 1):
+        for count, key in enumerate([] if is_last else keys, 1):
             self._changed[key] = None
             if count % self._slice_kvs == 0:
                 yield
@@ -87,7 +88,7 @@ class Draft:
         found: list[bytes] = [own for own in self._changes_in(key, range_end) if changed[own] is not None]
         if not range_end:
             return found or ([key] if key not in changed and index.get(key) is not None else [])
-        has_own = bool(found)
+        has_own, found = bool(found), untracked(found)
         for keys in index.walk(key, end_of(range_end), self._slice_kvs):
             found += [known for known in keys if known not in changed and not index.is_deleted(known)]
             yield

@@ -17,7 +17,7 @@ Upstream: mvcc/index.go.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, TypeVar
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.state.mvcc import key_history
@@ -46,17 +46,18 @@ _ONLY_BYTES: Final = frozenset((bytes,))
 SHARDS: Final = 64  # a power of two
 
 Shard = dict[bytes, History]
+Value = TypeVar("Value")
 
 
-def make_shards() -> list[Shard]:
-    """Return histories without a key."""
+def make_shards() -> list[dict[bytes, Value]]:
+    """Return the empty parts of a large mapping by key."""
     return [{} for _ in range(SHARDS)]
 
 
-def shard_of(histories: list[Shard], key: bytes) -> Shard:
-    """Return the part of the histories where a key belongs."""
+def shard_of(shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]:
+    """Return the part where a key belongs."""
     # The lowest bits choose the place within a dict: with them, keys of one shard would collide there.
-    return histories[(hash(key) >> 32) & (SHARDS - 1)]
+    return shards[(hash(key) >> 32) & (SHARDS - 1)]
 
 
 class Index:
@@ -65,7 +66,7 @@ class Index:
     __slots__ = ("histories", "order", "dead", "created", "deleted")
 
     def __init__(self) -> None:
-        self.histories = make_shards()
+        self.histories: list[Shard] = make_shards()
         self.order = KeyOrder()
         self.dead = KeyOrder()
         self.created = RecentKeys()

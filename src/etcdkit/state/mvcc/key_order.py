@@ -38,13 +38,13 @@ class KeyOrder:
     def __init__(self, parts: Sequence[Collection[bytes]] = ()) -> None:
         """Begin with the keys of all `parts`. It may run on a thread: it never keeps the interpreter lock for long."""
         self._bounds: list[bytes] = []
-        self._leaves = [_untracked([])]
+        self._leaves = [untracked([])]
         self._pending: list[bytes] = []
         self._count = 0
         for run in _sorted_runs(parts):
             for at in range(0, len(run), LEAF_KEYS_MAX):
                 self._bounds.append(run[at])
-                self._leaves.append(_untracked(run[at : at + LEAF_KEYS_MAX]))
+                self._leaves.append(untracked(run[at : at + LEAF_KEYS_MAX]))
             self._count += len(run)
 
     def __len__(self) -> int:
@@ -69,7 +69,7 @@ class KeyOrder:
         if len(leaf) > LEAF_KEYS_MAX:
             half = len(leaf) // 2
             self._bounds.insert(number, leaf[half])
-            self._leaves.insert(number + 1, _untracked(leaf[half:]))
+            self._leaves.insert(number + 1, untracked(leaf[half:]))
             del leaf[half:]
 
     def remove(self, key: bytes) -> None:
@@ -143,7 +143,7 @@ def _sorted_runs(parts: Sequence[Collection[bytes]]) -> Iterator[list[bytes]]:
         if len(part) >= LOAD_KEYS:
             sleep(0)  # compiled code never gives up the interpreter lock by itself
     samples.sort()
-    runs = [_untracked([]) for _ in range(len(samples) + 1)]
+    runs = [untracked([]) for _ in range(len(samples) + 1)]
     done = 0
     for part in parts:
         for key in part:
@@ -159,7 +159,7 @@ def _sorted_runs(parts: Sequence[Collection[bytes]]) -> Iterator[list[bytes]]:
             sleep(0)
 
 
-def _untracked(keys: list[bytes]) -> list[bytes]:
+def untracked(keys: list[bytes]) -> list[bytes]:
     """Hide a list from the garbage collector, which would visit each key. Bytes cannot be part of a cycle."""
     ctypes.pythonapi.PyObject_GC_UnTrack(ctypes.py_object(keys))
     return keys

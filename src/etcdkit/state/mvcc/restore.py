@@ -31,6 +31,7 @@ from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES, decode_revision, i
 
 Get = Callable[[Bucket, bytes], bytes | None]
 Records = Iterable[list[tuple[bytes, bytes]]]
+LeaseOf = list[dict[bytes, int]]  # the lease of each key that has one, in shards
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
@@ -41,7 +42,7 @@ class Restored:
     current_revision: int
     compact_revision: int
     is_compaction_unfinished: bool
-    lease_of: dict[bytes, int]
+    lease_of: LeaseOf
 
 
 def read_store(reader: BackendReader) -> Restored:
@@ -55,7 +56,7 @@ def read(get: Get, records: Records) -> Restored:
     Raise StorageError if they cannot be a history.
     """
     index = Index()
-    lease_of: dict[bytes, int] = {}
+    lease_of: LeaseOf = make_shards()
     was_collecting = gc.isenabled()
     # Millions of short-lived pairs: the collector would traverse them again and again for nothing.
     gc.disable()
@@ -85,9 +86,9 @@ def _read_revision(get: Get, name: bytes) -> int:
         raise StorageError(f"{name.decode()} in the bucket meta: {error}") from error
 
 
-def _read_records(records: Records, index: Index, lease_of: dict[bytes, int]) -> int:
+def _read_records(records: Records, index: Index, lease_of: LeaseOf) -> int:
     """Fill the index; return the newest main revision."""
-    histories = make_shards()
+    histories: list[Shard] = make_shards()
     newest = 0
     for items in records:
         for record, stored in items:
@@ -99,7 +100,7 @@ def _read_records(records: Records, index: Index, lease_of: dict[bytes, int]) ->
     return newest
 
 
-def _take(shards: list[Shard], lease_of: dict[bytes, int], record: bytes, stored: bytes) -> None:
+def _take(shards: list[Shard], lease_of: LeaseOf, record: bytes, stored: bytes) -> None:
     """Add one record to its key's history."""
     if not is_revision(record):
         raise StorageError(f"the bucket key holds {record!r}, which is no revision")
@@ -119,12 +120,12 @@ def _take(shards: list[Shard], lease_of: dict[bytes, int], record: bytes, stored
     else:
         histories[key] = key_history.extend(history, record, kv.create_revision, kv.version)
     if kv.lease:
-        lease_of[key] = kv.lease
-    elif lease_of:
-        lease_of.pop(key, None)
+        shard_of(lease_of, key)[key] = kv.lease
+    elif history is not None:
+        shard_of(lease_of, key).pop(key, None)
 
 
-def _take_tombstone(histories: Shard, lease_of: dict[bytes, int], record: bytes, key: bytes) -> None:
+def _take_tombstone(histories: Shard, lease_of: LeaseOf, record: bytes, key: bytes) -> None:
     mark = record[:8] + b"t" + record[9:17]
     history = histories.get(key)
     if history is None:
@@ -133,4 +134,4 @@ def _take_tombstone(histories: Shard, lease_of: dict[bytes, int], record: bytes,
         if type(history) is bytes:
             history = histories[key] = key_history.widen(history)
         history += mark
-    lease_of.pop(key, None)
+    shard_of(lease_of, key).pop(key, None)

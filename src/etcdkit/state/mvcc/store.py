@@ -37,7 +37,7 @@ from etcdkit.state.mvcc.counters import Counters
 from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_steps
 from etcdkit.state.mvcc.history import find_change, read_changes, read_slices
-from etcdkit.state.mvcc.index import Index
+from etcdkit.state.mvcc.index import Index, make_shards, shard_of
 from etcdkit.state.mvcc.key_history import PUT, TOMBSTONE, bound_after, disk_key, pack_record
 from etcdkit.state.mvcc.key_value import (
     KVS_PREFIX,
@@ -85,7 +85,7 @@ class Store:
         self.counters = Counters()
         self.compaction = Compaction(self)
         self._changes: list[Change] = []
-        self._lease_of: dict[bytes, int] = {}
+        self._lease_of: list[dict[bytes, int]] = make_shards()
         self._sub_revision = 0  # Changes of the write in progress. Invariant: 0 between requests.
 
     # -- writes
@@ -179,11 +179,11 @@ class Store:
 
     def lease_of(self, key: bytes) -> int:
         """Return the lease to which a key is attached, 0 for none."""
-        return self._lease_of.get(key, 0)
+        return shard_of(self._lease_of, key).get(key, 0)
 
     def lease_attachments(self) -> list[tuple[int, bytes]]:
         """Return (lease, key) of all keys that are attached to a lease: the lessor needs them after a restart."""
-        return [(lease_id, key) for key, lease_id in self._lease_of.items()]
+        return [(lease_id, key) for shard in self._lease_of for key, lease_id in shard.items()]
 
     @property
     def keys_total(self) -> int:
@@ -193,7 +193,10 @@ class Store:
     # -- the history, for watchers
 
     def take_changes(self) -> list[Change]:
-        """Return what was changed since the last call; recorded only while `record_changes` is set."""
+        """Return what was changed since the last call; recorded only while `record_changes` is set.
+
+        A large revision has at least its first `slice_kvs` + 1 changes here. `slices_of` has all of them.
+        """
         changes, self._changes = self._changes, []
         return changes
 
@@ -333,7 +336,7 @@ class Store:
         """Delete a key in memory, at the next revision; return the key of its tombstone for the backend."""
         record = pack_record(self.current_revision + 1, TOMBSTONE, sub_revision)
         self.index.delete(key, record)
-        if key in self._lease_of:
+        if key in shard_of(self._lease_of, key):
             self._hang_on(key, 0)
         return disk_key(record)
 
@@ -355,7 +358,7 @@ class Store:
         kv = encode_key_value(key, created, main, version, value, lease_id)
         self.counters.put_bytes += len(kv)
         self.backend.put(KEY, record, kv)
-        if lease_id or (self._lease_of and key in self._lease_of):
+        if lease_id or key in shard_of(self._lease_of, key):
             self._hang_on(key, lease_id)
         if self.record_changes:
             self._changes.append(Change(key, kv, False, main))
@@ -370,11 +373,12 @@ class Store:
 
     def _hang_on(self, key: bytes, lease_id: int) -> None:
         """Detach a key from its lease, and attach it to `lease_id`; 0: to none."""
-        old = self._lease_of.pop(key, 0)
+        lease_of = shard_of(self._lease_of, key)
+        old = lease_of.pop(key, 0)
         if old:
             self.lessor.detach(old, key)
         if lease_id:
-            self._lease_of[key] = lease_id
+            lease_of[key] = lease_id
             self.lessor.attach(lease_id, key)
 
     def _existing_keys(self, key: bytes, range_end: bytes) -> list[bytes]:

@@ -62,7 +62,6 @@ def run(
 def _begin_deletions(store: Store, steps: list[Op], found: list[Any], slice_kvs: int) -> Generator[None, None, None]:
     """Do the work of large deletes in slices. In `found`, a Deletion replaces the keys of each."""
     put_keys: list[bytes] = []
-    deletions: list[Deletion] = []
     at = changes = 0
     for op in steps:
         if op.kind == PUT:
@@ -73,16 +72,11 @@ def _begin_deletions(store: Store, steps: list[Op], found: list[Any], slice_kvs:
             # Etcd's check for duplicate keys lets a few transactions delete their own puts. Those must come first.
             if len(keys) > slice_kvs // 10 and not any(keys[0] <= key <= keys[-1] for key in put_keys):
                 found[at] = deletion = Deletion(store, slice_kvs, changes)
-                deletions.append(deletion)
                 slices = (keys[n : n + slice_kvs] for n in range(0, len(keys), slice_kvs))
                 yield from deletion.delete_steps(slices, op.request.prev_kv)
                 yield
             changes += len(keys)
         at += op.kind in (RANGE, DELETE_RANGE)
-    # All of them list their changes or none: without watchers, nothing yields from here on.
-    if store.record_changes:
-        for deletion in deletions:
-            yield from deletion.list_changes()
 
 
 class _Reading:
@@ -152,11 +146,12 @@ class _Reading:
         """Return the answer of every range, and the keys that every delete finds, in the order of the steps."""
         draft = Draft(self._store, self._slice_kvs)
         found: list[Any] = []
+        reads = sum([op.kind in (RANGE, DELETE_RANGE) for op in steps])
         for op in steps:
             if op.kind == PUT:
                 draft.put(op.request)
             elif op.kind == DELETE_RANGE:
-                found.append((yield from draft.delete(op.request)))
+                found.append((yield from draft.delete(op.request, is_last=len(found) == reads - 1)))
             elif op.kind == RANGE:
                 found.append((yield from self._range(op.request, draft)))
             if self._is_slice_full(1):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from operator import attrgetter
 
 from etcdkit.state.mvcc.change import Change
@@ -63,10 +63,3 @@ def find_large_revision(changes: Sequence[Change], count_max: int) -> tuple[int,
         if changes[start + count_max].revision == revision:
             return start, bisect_right(changes, revision, start, key=attrgetter("revision"))
     return None
-
-
-def take_slices(changes: list[Change], count: int) -> Iterator[list[Change]]:
-    """Yield `count` changes at a time, and remove them from the list: to free all at the end would be a pause."""
-    while changes:
-        yield changes[:count]
-        del changes[:count]

@@ -24,7 +24,7 @@ from typing import Final
 from etcdkit.base.errors import Compacted
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
-from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision, take_slices
+from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
 from etcdkit.state.watch.event import ChangeSource, Unit
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
@@ -56,7 +56,7 @@ class UnsyncedWatchers:
         self._slow_count = 0
         self._streams: deque[Stream] = deque()  # Invariant: those with is_queued are here or in a job.
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.
-        # Invariant: the first `unsent_revisions` of them are for new revisions; the others read history.
+        # Invariant: the first `unsent_revisions` of them are for new revisions; the others for old ones.
         self._jobs: deque[Iterator[None]] = deque()
         self._read_changes = FIRST_READ_CHANGES
         self.widest = 1  # the largest number of watchers on one stream, now or recently
@@ -152,12 +152,12 @@ class UnsyncedWatchers:
 
     # -- large revisions
 
-    def add_large(self, streams: Iterable[Stream], changes: list[Change]) -> None:
+    def add_large(self, streams: Iterable[Stream]) -> None:
         """The newest revision is large: streams that are up to date become slow, until a job has sent it to them."""
         revision = self._delivery.revision
         batch = dict.fromkeys([stream for stream in streams if not stream.is_slow])
         if batch:
-            self._jobs.appendleft(self._streams_job(batch, revision, take_slices(changes, self._source.slice_kvs)))
+            self._jobs.appendleft(self._streams_job(batch, revision))
             self._source.unsent_revisions += 1
         for stream in batch:
             stream.is_queued = True
@@ -173,10 +173,10 @@ class UnsyncedWatchers:
                 self._jobs.popleft()
                 self._source.unsent_revisions = max(self._source.unsent_revisions - 1, 0)
 
-    def _streams_job(self, batch: dict[Stream, None], revision: int, slices: Iterator[list[Change]]) -> Iterator[None]:
+    def _streams_job(self, batch: dict[Stream, None], revision: int) -> Iterator[None]:
         cursor = revision
         with suppress(Compacted):  # the next step cancels their watchers
-            yield from self._delivery.deliver_steps(revision, slices, batch)
+            yield from self._delivery.deliver_steps(revision, self._source.slices_of(revision), batch)
             cursor += 1
         for stream in batch:
             stream.cursor = cursor
@@ -232,7 +232,7 @@ class UnsyncedWatchers:
         if self._source.is_large_revision(cursor):
             for stream in batch:
                 stream.is_queued = True
-            self._jobs.append(self._streams_job(batch, cursor, self._source.slices_of(cursor)))
+            self._jobs.append(self._streams_job(batch, cursor))
             return
         changes, last = self._read(cursor, self.part_bytes_max)
         self._delivery.deliver(changes, batch)

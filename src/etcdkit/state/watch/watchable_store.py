@@ -1,7 +1,7 @@
 """The watchable store: turns changes of the store into responses for watch streams. No sockets, clocks or callbacks.
 
     open_stream, create, cancel, request_progress, close_stream   requests of clients
-    notify(changes)      once per applied batch: all changes above `revision`, in order
+    notify(changes)      once per applied batch: the changes above `revision`, in order
     sync_step()          while `has_work`: one bounded step for slow streams and unsynced watchers
     tick(now)            periodic progress notifications
     take_output()        what to write to each stream; the caller then calls block() and unblock()
@@ -24,7 +24,6 @@ Upstream: mvcc/watchable_store.go, v3rpc/watch.go.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from itertools import islice
 from typing import Final
 
 from etcdkit.base.rng import Random
@@ -207,7 +206,10 @@ class WatchableStore:
     # -- changes
 
     def notify(self, changes: Sequence[Change]) -> None:
-        """Take the changes of one or more whole revisions; those that are not above `revision` are ignored."""
+        """Take the changes of one or more revisions; those that are not above `revision` are ignored.
+
+        A large revision is read from the source, so its first `slice_kvs` + 1 changes suffice. Others must be whole.
+        """
         if not changes:
             return
         first = self._delivery.revision + 1
@@ -218,7 +220,7 @@ class WatchableStore:
             start, end = large
             self._notify_small(changes[:start])
             if self._advance(changes[start].revision):
-                self._catch_up.add_large(self._streams.values(), list(islice(changes, start, end)))
+                self._catch_up.add_large(self._streams.values())
             changes = changes[end:]
         self._notify_small(changes)
 

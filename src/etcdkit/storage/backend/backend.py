@@ -9,7 +9,8 @@ Rules
   * A buffer is frozen only at a boundary: right after end_entry (or end_batch), when it holds no effect of a
     half-applied entry. It is frozen every `batch_interval_seconds`, at `batch_limit` operations, or at 16 MiB.
   * One commit is in flight at a time. Reads merge three layers: live buffer, frozen buffer, LMDB. The read transaction
-    is renewed before the frozen buffer is dropped.
+    is renewed before the frozen buffer is dropped. The records of a large deletion wait beside the buffers, in
+    `AppendedRecords`.
   * Only open, flush, hash and close block. poll() advances the commit and the background jobs.
   * Any failure poisons the backend, also a failure of the member (`fail`): every later write, read or poll raises
     StorageError, and nothing more is committed. The member stops; a restart finds the last commit and replays the WAL.
@@ -36,6 +37,7 @@ from typing import Any, Final, NoReturn
 import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
 from etcdkit.storage.backend.cache import ValueCache
 from etcdkit.storage.backend.commit import Commit
@@ -97,6 +99,7 @@ class Backend:
         self._map_size = map_size
         self._live: Any = empty_tables()  # Tables, or PoisonedTables.
         self._frozen: Any = _EMPTY
+        self._appended = AppendedRecords()
         self._ops = 0  # Operations in the live buffer.
         self._bytes = 0  # Their approximate size.
         self._has_deletes = False  # In the live buffer.
@@ -165,11 +168,19 @@ class Backend:
         self._ops += 1
         self._bytes += len(value) + ITEM_BYTES
 
-    def put_many(self, bucket: Bucket, items: dict[bytes, bytes], value_bytes: int) -> None:
-        """Set many keys, faster than one by one. `value_bytes` is the size of all their values."""
-        self._live[bucket].update(items)
-        self._ops += len(items)
-        self._bytes += value_bytes + ITEM_BYTES * len(items)
+    def append_records(self, parts: list[Table], value_bytes: int) -> None:
+        """Add records to the bucket `key`, without copying several parts. `value_bytes` is the size of all values.
+
+        The keys must ascend, and be above all earlier ones. No part may be empty, or be changed later.
+        """
+        table = self._live[buckets.KEY]
+        if len(parts) == 1:  # each part costs a commit one more turn
+            table.update(parts[0])
+        else:
+            self._appended.parts += parts
+        count = sum([len(part) for part in parts])
+        self._ops += count
+        self._bytes += value_bytes + ITEM_BYTES * count
 
     def delete(self, bucket: Bucket, key: bytes) -> None:
         """Remove a key, if it exists."""
@@ -201,9 +212,11 @@ class Backend:
             value = self._frozen[bucket].get(key, _MISSING)
             if value is _MISSING:
                 try:
-                    return self._reader.get(bucket, key)
+                    value = self._reader.get(bucket, key)
                 except lmdb.Error as error:
                     self._poison(error)
+                if value is None and bucket == buckets.KEY:
+                    return self._appended.get(key)
         return value  # type: ignore[no-any-return]
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
@@ -229,6 +242,8 @@ class Backend:
                     value = frozen[record]
                 else:
                     value = get(record, None, db)
+                    if value is None:
+                        value = self._appended.get(record)
                 values.append(value)
                 if value is not None:
                     size += len(value)
@@ -246,7 +261,7 @@ class Backend:
         """Return the values of many keys, in their order."""
         live: Table = self._live[bucket]
         frozen: Table = self._frozen[bucket]
-        if bucket in buckets.WITH_LONG_KEYS:
+        if bucket in buckets.WITH_LONG_KEYS or self._appended.parts:
             return [self.get(bucket, key) for key in keys]
         get, db = self._reader.get_stored, self._reader.dbs[bucket]
         try:
@@ -256,14 +271,12 @@ class Backend:
         except lmdb.Error as error:
             self._poison(error)
 
-    def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, reverse: bool = False
-    ) -> list[Item]:
+    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
         """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all)."""
         overlay = items_between(self._frozen[bucket], start, end)
         overlay.update(items_between(self._live[bucket], start, end))
         try:
-            return scan_merged(self._reader, overlay, bucket, start, end, limit, reverse)
+            return scan_merged(self._reader, overlay, self._appended.parts, bucket, start, end, limit)
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
 
@@ -294,6 +307,8 @@ class Backend:
                     self._reap()
             elif self._is_commit_due(now):
                 self._maybe_freeze()
+            if self._appended.has_garbage:
+                self._appended.free_some()
             if self._jobs:
                 self._step_jobs(now)
             if now >= self._next_reader_check:
@@ -319,7 +334,7 @@ class Backend:
         """Return whether poll() should be called again at once, not only at the next tick."""
         if self._commit is not None and (not self._commit.needs_thread() or self._worker.is_done()):
             return True
-        return self._jobs.need_poll()
+        return self._appended.has_garbage or self._jobs.need_poll()
 
     def fail(self, error: BaseException) -> None:
         """Stop all commits, because the member cannot continue.
@@ -396,7 +411,7 @@ class Backend:
         """Return a view of what is readable now; the caller closes it. Raise JobError."""
         overlays = [{**self._frozen[bucket], **self._live[bucket]} for bucket in buckets.ALL]
         try:
-            return BackendView(self._version, overlays)
+            return BackendView(self._version, overlays, self._appended.parts[:])
         except StorageError as error:  # too many read transactions are open: the store itself is fine
             raise JobError(f"view: {error}") from error
 
@@ -461,6 +476,7 @@ class Backend:
         self._cache.clear()
         self._live = empty_tables()
         self._frozen = _EMPTY
+        self._appended = AppendedRecords()
         self._ops = self._boundary_ops = self._bytes = self._frozen_bytes = 0
         self._has_deletes = False
         self._dirty_since = None
@@ -518,6 +534,7 @@ class Backend:
             self._version,
             self._worker,
             tables,
+            self._appended.freeze(),
             has_deletes=self._has_deletes,
             buffer_bytes=self._bytes,
             buffer_items=self._ops,
@@ -549,6 +566,7 @@ class Backend:
         old_reader.close()
         self._commit = None
         self._frozen = _EMPTY
+        self._appended.drop_frozen()
         self._frozen_bytes = 0
         self._committed_index = self._frozen_index
         self._commit_durations.append(time.perf_counter() - self._commit_began)

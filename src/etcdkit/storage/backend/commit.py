@@ -38,14 +38,14 @@ _COMMITTING: Final = 2
 
 
 class _Run:
-    """The remaining writes of one bucket."""
+    """The remaining writes of one table: that of a bucket, or one part of the appended records."""
 
     __slots__ = ("bucket", "items", "is_append")
 
     def __init__(self, bucket: Bucket, table: Table) -> None:
         self.bucket = bucket
         self.items: Iterator[tuple[bytes, Any]] = iter(table.items())
-        # Revisions only grow: appending skips the search and fills pages completely instead of half.
+        # Revisions mostly grow: appending skips the search and fills pages completely instead of half.
         self.is_append = bucket == buckets.KEY
 
 
@@ -57,6 +57,7 @@ class Commit:
         version: StoreVersion,
         worker: Worker,
         tables: Tables,
+        appended: list[Table],
         *,
         has_deletes: bool,
         buffer_bytes: int,
@@ -65,6 +66,7 @@ class Commit:
         self._version = version
         self._worker = worker
         self._tables = tables
+        self._appended = appended
         self._has_deletes = has_deletes
         bytes_per_item = buffer_bytes // max(1, buffer_items) + 1
         self._slice_items = max(1, min(SLICE_DELETES if has_deletes else SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
@@ -85,7 +87,9 @@ class Commit:
         if self._stage == _COMMITTING:
             return True
         self._txn = result
-        self._runs = [_Run(bucket, self._tables[bucket]) for bucket in buckets.ALL if self._tables[bucket]]
+        # The appended records come first: the buffer may delete some of them.
+        self._runs = [_Run(buckets.KEY, part) for part in self._appended]
+        self._runs += [_Run(bucket, self._tables[bucket]) for bucket in buckets.ALL if self._tables[bucket]]
         self._stage = _FILLING
         return False
 

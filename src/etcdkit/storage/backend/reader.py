@@ -12,7 +12,7 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.buffer import Table
+from etcdkit.storage.backend.buffer import Table, items_between
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.long_keys import real_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -47,23 +47,19 @@ class BackendReader:
             return value if value is None else real_item(name, value)[1]
         return self.get_stored(key, None, self.dbs[bucket])
 
-    def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, reverse: bool = False
-    ) -> list[Item]:
+    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
         """Return the committed items of [start, end), sorted, `limit` at most (0: all)."""
-        return scan_merged(self, {}, bucket, start, end, limit, reverse)
+        return scan_merged(self, {}, [], bucket, start, end, limit)
 
     def iterate_chunks(
-        self, bucket: Bucket, start: bytes, end: bytes | None, reverse: bool = False, size: int = CHUNK_ITEMS
+        self, bucket: Bucket, start: bytes, end: bytes | None, size: int = CHUNK_ITEMS
     ) -> Iterator[list[Item]]:
         """Yield the committed items of [start, end) in order, in non-empty lists of up to `size`."""
         if bucket in buckets.WITH_LONG_KEYS:
             items = [item for item in self._real_items(bucket) if start <= item[0] and (end is None or item[0] < end)]
-            items.sort(reverse=reverse)
+            items.sort()
             if items:
                 yield items
-        elif reverse:
-            yield from self._iterate_backward(bucket, start, end, size)
         else:
             yield from self._iterate_forward(bucket, start, end, size)
 
@@ -95,30 +91,23 @@ class BackendReader:
                     return
                 yield chunk
 
-    def _iterate_backward(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
-        with self.txn.cursor(self.dbs[bucket]) as cursor:
-            if end is not None and cursor.set_range(end):
-                if not cursor.prev():
-                    return
-            elif not cursor.last():
-                return
-            items = cursor.iterprev(True, True)
-            while chunk := take_chunk(items, size):
-                if chunk[-1][0] < start:
-                    chunk = [item for item in chunk if item[0] >= start]
-                    if chunk:
-                        yield chunk
-                    return
-                yield chunk
-
 
 def scan_merged(
-    reader: BackendReader, overlay: Table, bucket: Bucket, start: bytes, end: bytes | None, limit: int, reverse: bool
+    reader: BackendReader,
+    overlay: Table,
+    appended: list[Table],
+    bucket: Bucket,
+    start: bytes,
+    end: bytes | None,
+    limit: int,
 ) -> list[Item]:
-    """Return the items of [start, end): the committed ones merged with `overlay`, which lies in that range and wins."""
+    """Return the items of [start, end): the committed ones, merged with those that wait for a commit.
+
+    `overlay` lies in that range, and wins. `appended` are the parts of `AppendedRecords`.
+    """
     merged: list[Item] = []
     size = min(limit, CHUNK_ITEMS) if limit else CHUNK_ITEMS
-    for chunk in iterate_merged(reader, overlay, bucket, start, end, reverse, size):
+    for chunk in iterate_merged(reader, overlay, appended, bucket, start, end, size):
         merged += chunk
         if limit and len(merged) >= limit:
             return merged[:limit]
@@ -128,29 +117,34 @@ def scan_merged(
 def iterate_merged(
     reader: BackendReader,
     overlay: Table,
+    appended: list[Table],
     bucket: Bucket,
     start: bytes,
     end: bytes | None,
-    reverse: bool = False,
-    size: int = CHUNK_ITEMS,
+    size: int,
 ) -> Iterator[list[Item]]:
     """Yield the items that `scan_merged` returns, in lists of about `size` that may be empty."""
-    waiting = sorted(overlay.items(), reverse=not reverse)  # The next items are at the end.
-    for chunk in reader.iterate_chunks(bucket, start, end, reverse, size):
-        yield _merge_chunk(chunk, waiting, reverse) if waiting else chunk
+    waiting = sorted(overlay.items(), reverse=True)  # The next items are at the end.
+    for chunk in reader.iterate_chunks(bucket, start, end, size):
+        start = chunk[-1][0] + b"\0"  # a reader that began late in a commit has found the appended records, too
+        yield _merge_chunk(chunk, waiting) if waiting else chunk
+    for part in appended if bucket == buckets.KEY else ():
+        if start <= next(reversed(part)) and (end is None or next(iter(part)) < end):
+            chunk = [(key, value) for key, value in items_between(part, start, end).items() if value is not None]
+            yield _merge_chunk(chunk, waiting) if chunk and waiting else chunk
     while waiting:
         rest = waiting[-CHUNK_ITEMS:]
         del waiting[-CHUNK_ITEMS:]
         yield [(key, value) for key, value in reversed(rest) if value is not None]
 
 
-def _merge_chunk(chunk: list[Item], waiting: list[tuple[bytes, bytes | None]], reverse: bool) -> list[Item]:
+def _merge_chunk(chunk: list[Item], waiting: list[tuple[bytes, bytes | None]]) -> list[Item]:
     """Move the items of `waiting` up to the chunk's last key into the chunk."""
     last = chunk[-1][0]
-    if waiting[-1][0] < last if reverse else waiting[-1][0] > last:
+    if waiting[-1][0] > last:
         return chunk
     merged: Table = dict(chunk)
-    while waiting and (waiting[-1][0] >= last if reverse else waiting[-1][0] <= last):
+    while waiting and waiting[-1][0] <= last:
         key, value = waiting.pop()
         merged[key] = value
-    return [(key, value) for key, value in sorted(merged.items(), reverse=reverse) if value is not None]
+    return [(key, value) for key, value in sorted(merged.items()) if value is not None]

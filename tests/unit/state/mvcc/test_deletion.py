@@ -46,9 +46,11 @@ def test_readers_see_nothing_and_then_everything(tmp_path: Path, kind: int, dele
             assert (look(store), store.take_changes()) == (before, [])
             store.record_changes = store.is_deleting  # the first watcher comes half way
 
-        assert calls > 2
+        assert calls >= 2
         assert (read(store, b"0", b"1"), machine.lessor.keys_of(7)) == ([], [])
-        assert [(change.key, change.revision) for change in store.take_changes()] == [(key, 3) for key in KEYS]
+        changes = [(change.key, change.revision) for part in store.slices_of(3) for change in part]
+        assert changes == [(key, 3) for key in KEYS]
+        assert [(change.key, change.revision) for change in store.take_changes()] == changes[: store.slice_kvs + 1]
         assert [change.key for change in store.changes_between(3, 4)[0]] == KEYS
 
 

@@ -46,6 +46,6 @@ def test_a_delete_finds_what_exists_by_then_and_hides_it(tmp_path: Path) -> None
         draft.put(PutRequest(key=b"bb"))
         assert draft.touches(EVERYTHING) and not draft.touches(RangeRequest(key=b"b"))
 
-        assert run_steps(draft.delete(DeleteRangeRequest(key=b"b", range_end=b"c"))) == [b"b", b"bb"]
-        assert run_steps(draft.delete(DeleteRangeRequest(key=b"a", range_end=b"\0"))) == [b"a", b"c"]
+        assert run_steps(draft.delete(DeleteRangeRequest(key=b"b", range_end=b"c"), is_last=False)) == [b"b", b"bb"]
+        assert run_steps(draft.delete(DeleteRangeRequest(key=b"a", range_end=b"\0"), is_last=False)) == [b"a", b"c"]
         assert Answer(0, run_steps(draft.range(EVERYTHING))).body == b""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision, take_slices
+from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
 
 
 def changes_at(*revisions: int) -> list[Change]:
@@ -18,10 +18,3 @@ def test_a_large_revision_has_more_changes_than_the_limit() -> None:
     changes = changes_at(1, 2, 2, 3, 3, 3)
 
     assert [find_large_revision(changes, limit) for limit in (1, 2, 3)] == [(1, 3), (3, 6), None]
-
-
-def test_slices_leave_the_list() -> None:
-    changes = changes_at(1, 2, 3)
-
-    assert [[change.revision for change in part] for part in take_slices(changes, 2)] == [[1, 2], [3]]
-    assert changes == []

@@ -206,7 +206,7 @@ def test_long_and_reserved_keys_are_listed_by_their_real_names(tmp_path: Path) -
 
     for _ in range(2):
         assert backend.scan(buckets.AUTH_USERS, b"", None) == expected
-        assert backend.scan(buckets.AUTH_USERS, b"b", b"c" * 9999, reverse=True) == expected[3:0:-1]
+        assert backend.scan(buckets.AUTH_USERS, b"b", b"c" * 9999) == expected[1:4]
         assert backend.get(buckets.AUTH_USERS, b"c" * 5000) == b"user ccc"
         assert backend.get_many(buckets.AUTH_USERS, [b"d" * 600, b"b" * 512]) == [None, b"new"]
         backend.end_entry(2, 1)
@@ -300,15 +300,13 @@ OPERATIONS = st.lists(
 
 @pytest.mark.slow
 @settings(max_examples=30)
-@given(OPERATIONS, st.integers(0, 5), st.booleans(), st.sampled_from([buckets.LEASE, buckets.AUTH_USERS]))
-def test_it_agrees_with_a_dict(
-    operations: list[tuple[str, bytes, bytes]], limit: int, reverse: bool, bucket: buckets.Bucket
-) -> None:
+@given(OPERATIONS, st.integers(0, 5), st.sampled_from([buckets.LEASE, buckets.AUTH_USERS]))
+def test_it_agrees_with_a_dict(operations: list[tuple[str, bytes, bytes]], limit: int, bucket: buckets.Bucket) -> None:
     model: dict[bytes, bytes] = {}
 
     def between(start: bytes, end: bytes | None) -> list[tuple[bytes, bytes]]:
         items = [(key, value) for key, value in model.items() if start <= key and (end is None or key < end)]
-        items.sort(reverse=reverse)
+        items.sort()
         return items[:limit] if limit else items
 
     with tempfile.TemporaryDirectory() as directory:
@@ -333,12 +331,12 @@ def test_it_agrees_with_a_dict(
                     while not job.poll():
                         backend.poll(0.0)
                 else:
-                    assert backend.scan(bucket, key, value, limit, reverse) == between(key, value)
+                    assert backend.scan(bucket, key, value, limit) == between(key, value)
                 backend.end_entry(index, 1)
                 key = key or b"none"
                 assert backend.get_many(bucket, [key, b"zz"]) == [model.get(key), model.get(b"zz")]
                 assert backend.get(bucket, key) == model.get(key)
-            assert backend.scan(bucket, b"", None, limit, reverse) == between(b"", None)
+            assert backend.scan(bucket, b"", None, limit) == between(b"", None)
         finally:
             backend.close()
         backend = Backend.open(directory)
