@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 import shutil
+import struct
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
@@ -26,6 +27,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.state.mvcc.key_value import key_of
+from etcdkit.storage.backend.page_file import BRANCH, LEAF, kind_of
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import is_tombstone
 from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_entries
@@ -196,7 +198,15 @@ def test_what_is_lost_is_on_no_page_any_more_and_is_named(
 def readable_content(path: Path) -> bytes:
     """Return a file's content, without what is left of the two records that reach into a lost sector of the log."""
     content = path.read_bytes()
+    if path.name == "data.mdb":
+        return b"".join(used_part(content[at : at + 4096], at // 4096) for at in range(0, len(content), 4096))
     return re.sub(rb"(?s).{130}\0{400,}.{120}", b"", content) if path.suffix == ".wal" else content
+
+
+def used_part(page: bytes, number: int) -> bytes:
+    """Return a page without its unused middle. LMDB may leave old memory there, which a rescue must not trust."""
+    own_number, lower, upper = struct.unpack_from("<Q4xHH", page)
+    return page[:lower] + page[upper:] if own_number == number and kind_of(page) in (BRANCH, LEAF) else page
 
 
 def is_in(content: bytes, key: bytes, value: bytes) -> bool:

@@ -64,6 +64,8 @@ def test_the_cluster_chapter_works_literally(tmp_path: Path, etcdctl: Path) -> N
     environment = clean_environment()
     environment["PATH"] = f"{programs}:{environment['PATH']}"
     typed = [command for command, _ in dialogue]
-    answers, errors = type_commands(typed, ALONE, tmp_path, environment, "ip link set lo up\n")
+    # The fourth member's ports are among those that Linux gives to outgoing connections.
+    prelude = "ip link set lo up; echo 42379-42380 > /proc/sys/net/ipv4/ip_local_reserved_ports\n"
+    answers, errors = type_commands(typed, ALONE, tmp_path, environment, prelude)
     for (command, expected), answer in zip(dialogue, answers, strict=True):
         assert answer.rstrip("\n") == expected.rstrip("\n"), f"{command}\n{errors}"
