@@ -6,7 +6,7 @@
 Rules
   * There is one leaf more than bounds. Leaf n has the keys from bound n-1 up to, and without, bound n.
   * Only the first leaf may be empty.
-  * New keys are `pending` until there are many, or until the order is needed: a sorted batch has fewer cache misses.
+  * New keys of a leaf are `pending` until there are many, or until its order is needed: they share its cache misses.
 
 Why not `sortedcontainers`: docs/decisions/0013-pauses.md.
 """
@@ -22,9 +22,9 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 
-# To insert so many keys into a million takes about a millisecond.
-PENDING_MAX: Final = 512
-# A longer leaf is split.
+# Of one leaf.
+PENDING_MAX: Final = 64
+# A longer leaf is split. Its pending keys count.
 LEAF_KEYS_MAX: Final = 1024
 # While keys are loaded, other threads may run after so many: some milliseconds.
 LOAD_KEYS: Final = 4096
@@ -39,38 +39,44 @@ class KeyOrder:
         """Begin with the keys of all `parts`. It may run on a thread: it never keeps the interpreter lock for long."""
         self._bounds: list[bytes] = []
         self._leaves = [untracked([])]
-        self._pending: list[bytes] = []
         self._count = 0
         for run in _sorted_runs(parts):
             for at in range(0, len(run), LEAF_KEYS_MAX):
                 self._bounds.append(run[at])
                 self._leaves.append(untracked(run[at : at + LEAF_KEYS_MAX]))
             self._count += len(run)
+        self._pending = [untracked([]) for _ in self._leaves]
 
     def __len__(self) -> int:
         return self._count
 
     def add(self, key: bytes) -> None:
         """Add a new key."""
-        self._pending.append(key)
-        self._count += 1
-        if len(self._pending) >= PENDING_MAX:
-            self._settle()
-
-    def _settle(self) -> None:
-        for key in sorted(self._pending):
-            self._insert(key)
-        self._pending.clear()
-
-    def _insert(self, key: bytes) -> None:
         number = bisect_right(self._bounds, key)
-        leaf = self._leaves[number]
-        insort(leaf, key)
-        if len(leaf) > LEAF_KEYS_MAX:
-            half = len(leaf) // 2
-            self._bounds.insert(number, leaf[half])
-            self._leaves.insert(number + 1, untracked(leaf[half:]))
-            del leaf[half:]
+        pending = self._pending[number]
+        pending.append(key)
+        self._count += 1
+        if len(self._leaves[number]) + len(pending) > LEAF_KEYS_MAX:
+            self._split(number)
+        elif len(pending) >= PENDING_MAX:
+            self._settle(number)
+
+    def _settle(self, number: int) -> list[bytes]:
+        """Return a leaf, with its pending keys in their places."""
+        leaf, pending = self._leaves[number], self._pending[number]
+        if pending:
+            for key in pending:
+                insort(leaf, key)
+            pending.clear()
+        return leaf
+
+    def _split(self, number: int) -> None:
+        leaf = self._settle(number)
+        half = len(leaf) // 2
+        self._bounds.insert(number, leaf[half])
+        self._leaves.insert(number + 1, untracked(leaf[half:]))
+        self._pending.insert(number + 1, untracked([]))
+        del leaf[half:]
 
     def remove(self, key: bytes) -> None:
         """Remove a known key."""
@@ -83,6 +89,7 @@ class KeyOrder:
         if number and (not leaf or len(leaf) + len(self._leaves[number - 1]) <= LEAF_KEYS_MAX // 2):
             self._leaves[number - 1].extend(leaf)
             del self._leaves[number]
+            del self._pending[number]
             del self._bounds[number - 1]
 
     def between(self, start: bytes, end: bytes | None, limit: int = 0) -> list[bytes]:
@@ -92,7 +99,7 @@ class KeyOrder:
         wanted = limit or self._count
         found: list[bytes] = []
         for number in range(first, last + 1):
-            leaf = self._leaves[number]
+            leaf = self._settle(number)
             found += leaf[at : min(end_at if number == last else len(leaf), at + wanted - len(found))]
             if len(found) == wanted:
                 break
@@ -111,27 +118,24 @@ class KeyOrder:
         last, end_at = self._find(end)
         count = end_at - at
         for number in range(first, last):
-            count += len(self._leaves[number])
+            count += len(self._leaves[number]) + len(self._pending[number])
         return count
 
     def clear_steps(self) -> Iterator[None]:
         """Remove all keys, yielding between leaves."""
         while self._bounds:
             self._bounds.pop()
-            self._count -= len(self._leaves.pop())
+            self._count -= len(self._leaves.pop()) + len(self._pending.pop())
             yield None
         self._leaves[0].clear()
-        self._pending.clear()
+        self._pending[0].clear()
         self._count = 0
 
     def _find(self, key: bytes | None) -> tuple[int, int]:
         """Return the leaf and the position where a key is, or would be. None: after the last key."""
-        if self._pending:
-            self._settle()
-        if key is None:
-            return len(self._bounds), len(self._leaves[-1])
-        number = bisect_right(self._bounds, key)
-        return number, bisect_left(self._leaves[number], key)
+        number = len(self._bounds) if key is None else bisect_right(self._bounds, key)
+        leaf = self._settle(number)
+        return number, len(leaf) if key is None else bisect_left(leaf, key)
 
 
 def _sorted_runs(parts: Sequence[Collection[bytes]]) -> Iterator[list[bytes]]:

@@ -78,7 +78,7 @@ def test_it_agrees_with_a_sorted_list_while_leaves_split_and_merge(is_sorted: bo
         if step % 100 == 0:
             start, end, limit = rng.choice(keys), rng.choice([None, rng.choice(keys)]), rng.choice([0, 1, 1500])
             expected = sorted(key for key in model if start <= key and (end is None or key < end))
-            assert order.between(start, end, limit) == expected[: limit or None]
             assert (order.count(start, end), len(order)) == (len(expected), len(model))
+            assert order.between(start, end, limit) == expected[: limit or None]
             assert all(0 < len(leaf) <= key_order.LEAF_KEYS_MAX for leaf in order._leaves[1:])
-            assert not any(map(gc.is_tracked, order._leaves))
+            assert not any(map(gc.is_tracked, order._leaves + order._pending))
