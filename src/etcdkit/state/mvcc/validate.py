@@ -139,12 +139,12 @@ class _Branch:
 
     def finish(self) -> None:
         """Add the branch's own puts, after everything nested."""
-        for op in self.ops:
-            if op.kind == PUT:
-                key = op.request.key
-                if key in self.puts or self.deletes.holds(key):
-                    raise DuplicateKey
-                self.puts.add(key)
+        keys = [op.request.key for op in self.ops if op.kind == PUT]
+        own = set(keys)
+        if len(own) < len(keys) or not self.puts.isdisjoint(own):
+            raise DuplicateKey
+        self._check_not_deleted(own)
+        self.puts |= own
 
     def _check_not_deleted(self, keys: set[bytes]) -> None:
         if len(self.deletes):
