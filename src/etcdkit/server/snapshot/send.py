@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
@@ -88,24 +88,22 @@ class SnapshotSender:
 
     def is_log_needed(self, index: int) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
-        for member_id, progress in self._raft.status().progress.items():
-            received = self._received.get(member_id)
-            if received is None or progress.match >= index or self._clock() >= received.catch_up_until:
-                continue
-            # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
-            if progress.match < received.snapshot_index or self._transport.active_since(member_id) is not None:
-                return True
-        return self.in_flight > 0
+        # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
+        return self.in_flight > 0 or any(
+            match < index and (is_installing or self._transport.active_since(member_id) is not None)
+            for member_id, match, is_installing in self._catching_up()
+        )
 
     def is_copying(self) -> bool:
         """Return whether a snapshot is being exported, sent, or installed by a follower."""
-        if self.in_flight or not self._received:
-            return self.in_flight > 0
-        now, progress = self._clock(), self._raft.status().progress
-        self._received = {each: one for each, one in self._received.items() if now < one.catch_up_until}
-        return any(
-            each in progress and progress[each].match < one.snapshot_index for each, one in self._received.items()
-        )
+        return self.in_flight > 0 or any(is_installing for _, _, is_installing in self._catching_up())
+
+    def _catching_up(self) -> Iterator[tuple[int, int, bool]]:
+        """Yield id, last index and whether it still installs, for each follower that has just got a snapshot."""
+        for member_id, received in self._received.items():
+            progress = self._raft.status().progress.get(member_id) if self._clock() < received.catch_up_until else None
+            if progress is not None:
+                yield member_id, progress.match, progress.match < received.snapshot_index
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""

@@ -47,7 +47,7 @@ from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.install_job import InstallJob
 from etcdkit.storage.backend.jobs import Job, JobError, Jobs
-from etcdkit.storage.backend.reader import BackendReader, Item, scan_merged
+from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import MAP_BYTES, StoreFolder, StoreVersion
 from etcdkit.storage.backend.view import BackendView
@@ -275,8 +275,10 @@ class Backend:
         """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all)."""
         overlay = items_between(self._frozen[bucket], start, end)
         overlay.update(items_between(self._live[bucket], start, end))
+        size = min(limit or CHUNK_ITEMS, CHUNK_ITEMS)
+        chunks = iterate_merged(self._reader, overlay, self._appended.parts, bucket, start, end, size)
         try:
-            return scan_merged(self._reader, overlay, self._appended.parts, bucket, start, end, limit)
+            return collect_items(chunks, limit)
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
 

@@ -47,10 +47,6 @@ class BackendReader:
             return value if value is None else real_item(name, value)[1]
         return self.get_stored(key, None, self.dbs[bucket])
 
-    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
-        """Return the committed items of [start, end), sorted, `limit` at most (0: all)."""
-        return scan_merged(self, {}, [], bucket, start, end, limit)
-
     def iterate_chunks(
         self, bucket: Bucket, start: bytes, end: bytes | None, size: int = CHUNK_ITEMS
     ) -> Iterator[list[Item]]:
@@ -92,26 +88,14 @@ class BackendReader:
                 yield chunk
 
 
-def scan_merged(
-    reader: BackendReader,
-    overlay: Table,
-    appended: list[Table],
-    bucket: Bucket,
-    start: bytes,
-    end: bytes | None,
-    limit: int,
-) -> list[Item]:
-    """Return the items of [start, end): the committed ones, merged with those that wait for a commit.
-
-    `overlay` lies in that range, and wins. `appended` are the parts of `AppendedRecords`.
-    """
-    merged: list[Item] = []
-    size = min(limit, CHUNK_ITEMS) if limit else CHUNK_ITEMS
-    for chunk in iterate_merged(reader, overlay, appended, bucket, start, end, size):
-        merged += chunk
-        if limit and len(merged) >= limit:
-            return merged[:limit]
-    return merged
+def collect_items(chunks: Iterator[list[Item]], limit: int) -> list[Item]:
+    """Return the items of the chunks in one list, `limit` at most (0: all)."""
+    items: list[Item] = []
+    for chunk in chunks:
+        items += chunk
+        if limit and len(items) >= limit:
+            return items[:limit]
+    return items
 
 
 def iterate_merged(
@@ -123,7 +107,11 @@ def iterate_merged(
     end: bytes | None,
     size: int,
 ) -> Iterator[list[Item]]:
-    """Yield the items that `scan_merged` returns, in lists of about `size` that may be empty."""
+    """Yield the items of [start, end): the committed ones, merged with those that wait for a commit.
+
+    The lists have about `size` items, and may be empty. `overlay` lies in that range, and wins. `appended` are the
+    parts of `AppendedRecords`.
+    """
     waiting = sorted(overlay.items(), reverse=True)  # The next items are at the end.
     for chunk in reader.iterate_chunks(bucket, start, end, size):
         start = chunk[-1][0] + b"\0"  # a reader that began late in a commit has found the appended records, too
