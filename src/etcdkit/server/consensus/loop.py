@@ -36,6 +36,7 @@ from etcdkit.server.consensus.interfaces import (
     SnapshotExchange,
     Stopwatch,
 )
+from etcdkit.server.consensus.outbox import Outbox
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.waiting_proposals import WaitingProposals
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_MAX, Commits, WriteAheadLog, WriteQueue
@@ -43,9 +44,9 @@ from etcdkit.server.pauses import PAUSE_SECONDS
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.request.proposal import Proposal
 
-# The longest delay before followers learn of a commit that only clients of the leader wait for. Linearizable reads on
-# followers ask for the index anyway; watch events there arrive later by this time.
-COMMIT_TOLD_SECONDS: Final = 0.001
+# After this time the outbox is sent again. So followers learn this much later of a commit that only clients of the
+# leader wait for. That delays their watch events, but not their linearizable reads, which ask for the index.
+OUTBOX_SECONDS: Final = 0.001
 # The time per turn for filling a backend commit; 10,000 items take about 2 ms in all.
 BACKEND_SECONDS_PER_TURN: Final = 0.001
 # After this time of applying, the remaining entries wait for the next turn.
@@ -93,9 +94,8 @@ class RaftLoop:
             install=self._install,
             on_written=self._on_written,
         )
-        # Appends without entries, which only carry a new commit index. Sent with the next message or by the timer.
-        self._commits_to_tell: list[Message] = []
-        self._tells_later = False  # Invariant: a timer is set while _commits_to_tell is not empty.
+        self._outbox = Outbox()
+        self._sends_later = False  # Invariant: between turns, a timer is set while the outbox is not empty.
         self._to_apply: deque[Apply] = deque()
         self._unfinished_began = -1.0  # start time of the first entry of _to_apply; negative: not started
         self._is_slice_taken = False  # nothing more is applied in this turn
@@ -257,6 +257,7 @@ class RaftLoop:
         began = self._stopwatch()
         self._is_slice_taken = self._has_postponed = False
         self._apply_seconds = 0.0
+        self._outbox.begin_turn()
         waited = self._writes.inline_seconds
         if self._to_apply:  # left from an earlier turn. First, because raft returns more entries once these are applied
             self._apply_waiting()
@@ -275,9 +276,7 @@ class RaftLoop:
         applied = self._stopwatch()
         listener.after_turn(raft.applied_index)  # before the backend: responses need not wait for it
         answered = self._stopwatch()
-        if self._commits_to_tell and not self._tells_later:
-            self._tells_later = True
-            self._loop.call_later(COMMIT_TOLD_SECONDS, self.guard, self._tell_commits)
+        self._send_rest_later()
         self._poll_backend()
         ended = self._stopwatch()
         if ended - began > PAUSE_SECONDS:
@@ -292,9 +291,10 @@ class RaftLoop:
         write = effects.write
         if write is not None or effects.messages:
             self._writes.sync()
-        if effects.messages and not self._may_wait_for_answers(effects):
-            # Before our own write: the followers write at the same time.
-            self._send(effects.messages)
+        if effects.messages:
+            self._outbox.add(effects.messages)
+            if not _may_wait_for_answers(effects):
+                self._send()  # before our own write: the followers write at the same time
         if write is not None:
             self._writes.add(write)
         self._writes.start()
@@ -308,30 +308,6 @@ class RaftLoop:
             self._requests.on_reads_confirmed(context, index)
         if effects.apply is not None:
             self._to_apply.append(effects.apply)
-
-    def _may_wait_for_answers(self, effects: Effects) -> bool:
-        """Delay messages that only carry a new commit index; return False if these effects must be sent now.
-
-        A client that puts one key after another causes the next append at once, and that carries the commit index too:
-        this saves half of the messages to followers. The delay is only for entries that this member's own clients wait
-        for. Commits of entries that another member proposed are sent at once, and so are those of many entries.
-        """
-        apply, messages = effects.apply, effects.messages
-        if apply is None or effects.write is not None or len(apply.entries) > INLINE_PROPOSALS_MAX:
-            return False
-        for entry in apply.entries:
-            if entry.request is None:
-                return False
-        for message in messages:
-            if message.type != MSG_APP or message.entries:
-                return False
-        self._commits_to_tell += messages
-        return True
-
-    def _tell_commits(self) -> None:
-        self._tells_later = False
-        if self._commits_to_tell:
-            self._send([])
 
     def _poll_backend(self) -> None:
         """Advance the backend's commit for a short time in each turn, so that it keeps up with new changes."""
@@ -378,10 +354,21 @@ class RaftLoop:
         # This gives the next batch to the disk thread before it applies this one: both run at the same time.
         self._turn()
 
-    def _send(self, messages: list[Message]) -> None:
-        network = self._network
-        if self._commits_to_tell:  # each member gets its messages in raft's order
-            messages, self._commits_to_tell = self._commits_to_tell + messages, []
+    def _send_rest_later(self) -> None:
+        if not (self._outbox.is_empty or self._sends_later):
+            self._sends_later = True
+            self._loop.call_later(OUTBOX_SECONDS, self.guard, self._send_rest)
+
+    def _send_rest(self) -> None:
+        self._sends_later = False
+        self._outbox.begin_turn()
+        self._send()
+        self._send_rest_later()
+
+    def _send(self) -> None:
+        network, messages = self._network, self._outbox.take()
+        if not messages:
+            return
         if network is None:
             raise InvariantError(f"a member alone has {len(messages)} messages for others")
         snapshots = [message for message in messages if message.type == MSG_SNAP]
@@ -460,3 +447,18 @@ class RaftLoop:
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done
+
+
+def _may_wait_for_answers(effects: Effects) -> bool:
+    """Return whether the messages only carry a new commit index, and may be sent after the responses to clients.
+
+    A client that puts one key after another causes the next append at once, and that carries the commit index too:
+    this saves half of the messages to followers. The delay is only for entries that this member's own clients wait
+    for. Commits of entries that another member proposed are sent at once, and so are those of many entries.
+    """
+    apply = effects.apply
+    if apply is None or effects.write is not None or len(apply.entries) > INLINE_PROPOSALS_MAX:
+        return False
+    if any(entry.request is None for entry in apply.entries):
+        return False
+    return all(message.type == MSG_APP and not message.entries for message in effects.messages)

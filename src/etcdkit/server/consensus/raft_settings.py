@@ -19,7 +19,7 @@ from etcdkit.raft.storage import MemoryStorage
 HEARTBEAT_TICKS: Final = 1
 # etcd's default: an election timeout of 1000 ms, with ticks of 100 ms.
 ELECTION_TICKS: Final = 10
-# Entries on their way to one follower. Etcd allows 512 MiB, but both sides encode what is in flight in one turn. Linux
+# Entries on their way to one follower. Etcd allows 512 MiB, but a follower may decode all of them in one turn. Linux
 # keeps no more than this of a TCP connection in flight anyway, by default.
 INFLIGHT_BYTES_MAX: Final = 4 << 20
 

@@ -17,6 +17,7 @@ from etcdkit.raft.constants import (
     MSG_PRE_VOTE_RESP,
     MSG_VOTE_RESP,
 )
+from etcdkit.server.consensus.outbox import ENTRIES_PER_TURN
 from tests.unit.event_loop import run, until
 from tests.unit.server.loop_recorder import (
     LoopRecorder,
@@ -53,6 +54,22 @@ async def add_other(member: MemberOnDisk) -> None:
     member.raft.apply_conf_change(
         raft_pb2.ConfChangeV2(changes=[raft_pb2.ConfChangeSingle(type=raft_pb2.ConfChangeAddNode, node_id=OTHER)])
     )
+
+
+async def lead_other(member: MemberOnDisk) -> int:
+    """Add the other voter, and win an election against it; return the term."""
+    await add_other(member)
+    me = member.member_id
+    member.raft_loop.campaign_when_applied()
+    await until(lambda: any("MsgPreVote" in event for event in member.wal.events))
+    term = member.raft.term + 1
+    member.raft_loop.receive(Message(MSG_PRE_VOTE_RESP, me, OTHER, term))
+    await member.wait_quiet()
+    member.raft_loop.receive(Message(MSG_VOTE_RESP, me, OTHER, term))
+    await member.wait_quiet()
+    member.raft_loop.receive(Message(MSG_APP_RESP, me, OTHER, term, index=member.raft.last_index))
+    await member.wait_quiet()
+    return term
 
 
 def test_a_durable_response_is_sent_before_earlier_entries_are_applied(tmp_path: Path) -> None:
@@ -97,17 +114,7 @@ def test_a_new_commit_index_alone_causes_no_write_and_no_message(tmp_path: Path)
 def test_peers_learn_of_a_small_commit_after_the_client(tmp_path: Path, count: int) -> None:
     async def scenario() -> None:
         async with open_with_other(tmp_path) as (member, recorder):
-            await add_other(member)
-            me = member.member_id
-            member.raft_loop.campaign_when_applied()
-            await until(lambda: any("MsgPreVote" in event for event in member.wal.events))
-            term = member.raft.term + 1
-            member.raft_loop.receive(Message(MSG_PRE_VOTE_RESP, me, OTHER, term))
-            await member.wait_quiet()
-            member.raft_loop.receive(Message(MSG_VOTE_RESP, me, OTHER, term))
-            await member.wait_quiet()
-            member.raft_loop.receive(Message(MSG_APP_RESP, me, OTHER, term, index=member.raft.last_index))
-            await member.wait_quiet()
+            me, term = member.member_id, await lead_other(member)
             propose(member, count)
             await until(lambda: member.raft_loop.is_quiet)
             forget_events(member)
@@ -116,6 +123,23 @@ def test_peers_learn_of_a_small_commit_after_the_client(tmp_path: Path, count: i
 
             told, sent = f"told {count}", "sent MsgApp"
             assert member.wal.events == ([told, sent] if count == 1 else [sent, told])
+
+    run(scenario())
+
+
+def test_a_long_backlog_is_sent_in_several_turns(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_with_other(tmp_path) as (member, _):
+            term, last = await lead_other(member), member.raft.last_index
+            # Three appends of 1 MiB, each with more entries than a turn may send. Raft sends the first one at once.
+            for _ in range(3 * ENTRIES_PER_TURN):
+                member.raft_loop.propose(put_entry(member, bytes(300)))
+            await member.wait_quiet()
+            forget_events(member)
+            member.raft_loop.receive(Message(MSG_APP_RESP, member.member_id, OTHER, term, index=last + 1))
+            await until(lambda: "".join(member.wal.events).count("with entries") == 2)
+
+            assert [event for event in member.wal.events if "sent" in event] == ["sent MsgApp with entries"] * 2
 
     run(scenario())
 
