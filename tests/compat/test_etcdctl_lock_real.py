@@ -13,6 +13,7 @@ import subprocess
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 import pytest
@@ -30,6 +31,13 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
     with start_reference_etcd(tmp_path_factory.mktemp("locks")) as server:
+        yield server
+
+
+@pytest.fixture
+def own_server(tmp_path: Path) -> Iterator[RunningEtcd]:
+    """For tests that compare revisions: on the shared server, a lease of an earlier test may expire at any time."""
+    with start_reference_etcd(tmp_path) as server:
         yield server
 
 
@@ -167,9 +175,9 @@ def test_an_impossible_format_is_refused_after_the_turn_came(text: str, server: 
     assert theirs.code == 4
 
 
-def test_the_command_learns_the_revision_of_the_lock(server: RunningEtcd) -> None:
+def test_the_command_learns_the_revision_of_the_lock(own_server: RunningEtcd) -> None:
     line = Line("lock f -- sh -c 'echo $ETCD_LOCK_REV'")
-    theirs, ours = (int(run(command, line, server.endpoint).out) for command in (real(), OURS))
+    theirs, ours = (int(run(command, line, own_server.endpoint).out) for command in (real(), OURS))
 
     assert ours == theirs + 2  # the first lock was released meanwhile
 
@@ -195,8 +203,8 @@ def test_a_lost_lease_ends_the_lock(server: RunningEtcd) -> None:
         assert outcome == Outcome(1, b"", b"Error: session expired\n")
 
 
-def test_listeners_see_every_leader_and_every_proposal(server: RunningEtcd) -> None:
-    listen = "elect e -l -w json"
+def test_listeners_see_every_leader_and_every_proposal(own_server: RunningEtcd) -> None:
+    server, listen = own_server, "elect e -l -w json"
     with Running(real(), server, "elect e one") as first:
         key, value = first.read(2)
         assert value == b"one\n"
