@@ -130,9 +130,7 @@ class _Branch:
         Their puts conflict with deletes of this level and of earlier nested transactions, not of later ones.
         """
         for nested in (then, otherwise):
-            if not self.puts.isdisjoint(nested.puts):
-                raise DuplicateKey
-            self._check_not_deleted(nested.puts)
+            self._check_untouched(nested.puts)
         for nested in (then, otherwise):
             self.puts |= nested.puts
             self.deletes.update(nested.deletes)
@@ -141,12 +139,15 @@ class _Branch:
         """Add the branch's own puts, after everything nested."""
         keys = [op.request.key for op in self.ops if op.kind == PUT]
         own = set(keys)
-        if len(own) < len(keys) or not self.puts.isdisjoint(own):
+        if len(own) < len(keys):
             raise DuplicateKey
-        self._check_not_deleted(own)
+        self._check_untouched(own)
         self.puts |= own
 
-    def _check_not_deleted(self, keys: set[bytes]) -> None:
+    def _check_untouched(self, keys: set[bytes]) -> None:
+        """Raise DuplicateKey if the branch already puts or deletes one of the keys."""
+        if not self.puts.isdisjoint(keys):
+            raise DuplicateKey
         if len(self.deletes):
             for key in keys:
                 if self.deletes.holds(key):
