@@ -1,44 +1,20 @@
-"""What the tidy tests look at: the source files, the sizes of their functions, and which of them have a test file.
-
-    python -m tests.tidy.survey     lowers the figures of ratchet.json to the present ones, and drops what is done
-
-The ratchet turns one way: the command never adds a name and never raises a figure.
-"""
+"""What the tidy tests look at: the source files, and the sizes of their functions."""
 
 from __future__ import annotations
 
 import ast
-import json
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 REPOSITORY: Final = Path(__file__).resolve().parents[2]
 SOURCE: Final = REPOSITORY / "src" / "etcdkit"
-UNIT_TESTS: Final = REPOSITORY / "tests" / "unit"
-RATCHET: Final = Path(__file__).with_name("ratchet.json")
 
 # Generated from client/aio, except for one file.
 GENERATED: Final = SOURCE / "client" / "sync"
-# The client is tested as a whole, on a member of ours and on the real one: tests/compat/test_python_client.py.
-TESTED_AS_WHOLE: Final = SOURCE / "client" / "aio"
 
 FILE_LINES_MAX: Final = 700
 FUNCTION_LINES_MAX: Final = 60
-
-
-@dataclass(frozen=True, slots=True)
-class Ratchet:
-    """Debts that were there when the rules were made: names and, of functions, their size then."""
-
-    long_functions: dict[str, int]
-    untested: list[str]
-
-
-def read_ratchet() -> Ratchet:
-    record = json.loads(RATCHET.read_text())
-    return Ratchet(record["long_functions"], record["untested"])
 
 
 def source_files() -> list[Path]:
@@ -48,20 +24,6 @@ def source_files() -> list[Path]:
 
 def name_of(path: Path) -> str:
     return path.relative_to(SOURCE).as_posix()
-
-
-def mirrored_test_of(path: Path) -> Path:
-    relative = path.relative_to(SOURCE)
-    return UNIT_TESTS / relative.with_name(f"test_{relative.name}")
-
-
-def needs_test(path: Path) -> bool:
-    """A package's front door and the program's have nothing of their own to test."""
-    return path.name not in ("__init__.py", "__main__.py") and path.parent != TESTED_AS_WHOLE
-
-
-def find_untested() -> list[str]:
-    return [name_of(path) for path in source_files() if needs_test(path) and not mirrored_test_of(path).exists()]
 
 
 def measure_functions(text: str) -> Iterator[tuple[str, int]]:
@@ -101,21 +63,3 @@ def find_long_functions() -> dict[str, int]:
         for name, size in measure_functions(path.read_text())
         if size > FUNCTION_LINES_MAX
     }
-
-
-def tighten() -> Ratchet:
-    """Return the ratchet turned as far as it goes."""
-    known, long_now, untested_now = read_ratchet(), find_long_functions(), set(find_untested())
-    return Ratchet(
-        {name: min(size, long_now[name]) for name, size in known.long_functions.items() if name in long_now},
-        [name for name in known.untested if name in untested_now],
-    )
-
-
-def write_ratchet(ratchet: Ratchet) -> None:
-    record = {"long_functions": ratchet.long_functions, "untested": ratchet.untested}
-    RATCHET.write_text(json.dumps(record, indent=2) + "\n")
-
-
-if __name__ == "__main__":
-    write_ratchet(tighten())

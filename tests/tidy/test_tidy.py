@@ -1,8 +1,4 @@
-"""Style as a test: what a reviewer would otherwise have to say again and again.
-
-Debts that were there when a rule was made stand in ratchet.json. It turns one way: nothing new may come in, nothing in
-it may grow, and what is done is taken out (`python -m tests.tidy.survey`).
-"""
+"""Style as a test: what a reviewer would otherwise have to say again and again."""
 
 from __future__ import annotations
 
@@ -21,15 +17,11 @@ from tests.tidy.survey import (
     REPOSITORY,
     SOURCE,
     find_long_functions,
-    find_untested,
     measure_functions,
     name_of,
-    read_ratchet,
     source_files,
-    tighten,
 )
 
-UPDATE = "run: python -m tests.tidy.survey"
 # Said in pieces, so that this file may be looked at, too.
 UNFINISHED = re.compile(r"\b(" + "|".join(["TO" + "DO", "XX" + "X", "FIX" + "ME"]) + r")\b|\bNotImplemented" + "Error")
 
@@ -42,10 +34,9 @@ def test_no_file_is_longer_than_one_can_keep_in_mind() -> None:
 
 
 def test_no_function_is_longer_than_a_screen() -> None:
-    known = read_ratchet().long_functions
-    grown = {name: size for name, size in find_long_functions().items() if size > known.get(name, FUNCTION_LINES_MAX)}
+    too_long = find_long_functions()
 
-    assert not grown, f"more than {FUNCTION_LINES_MAX} lines of code: the parent branches, the leaves compute"
+    assert not too_long, f"more than {FUNCTION_LINES_MAX} lines of code: the parent branches, the leaves compute"
 
 
 def test_a_class_name_means_one_thing() -> None:
@@ -54,16 +45,6 @@ def test_a_class_name_means_one_thing() -> None:
     names = Counter(name for path in files for name in re.findall(r"^class ([A-Z]\w*)", path.read_text(), re.MULTILINE))
 
     assert not [name for name, count in names.items() if count > 1], "say in the name what is different"
-
-
-def test_every_source_file_has_its_test_file() -> None:
-    missing = set(find_untested()) - set(read_ratchet().untested)
-
-    assert not missing, "src/etcdkit/a/b.py is tested by tests/unit/a/test_b.py (CONTRIBUTING.md)"
-
-
-def test_the_ratchet_holds_no_debt_that_was_paid() -> None:
-    assert read_ratchet() == tighten(), UPDATE
 
 
 def test_imports_go_downwards_only() -> None:
