@@ -26,6 +26,7 @@ NAMESPACE: Final = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 DATABASE_USER: Final = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
 # tools/clients.sh unpacks Debian's package there: installed, it would start a service.
 UNPACKED: Final = REPOSITORY / ".clients/debian/usr/bin"
+GO_VERSIONS: Final = ("3.5.36", "3.6.17", "3.7.4")
 
 
 def find_program(name: str) -> Path | None:
@@ -49,6 +50,30 @@ def lack(what: str, reason: str) -> NoReturn:
     if what in os.environ.get(MUST_HAVE, "").split():
         pytest.fail(f"{what}: {reason}")
     pytest.skip(f"{what}: {reason}")
+
+
+def go_etcd(version: str) -> Path:
+    """Return the folder with Go's `etcd`, `etcdctl` and `etcdutl` of that version; skip the test without it.
+
+    Call it in a test or a fixture: `start_reference_etcd(tmp_path, binary=go_etcd("3.6.17") / "etcd")`.
+    """
+    assert version in GO_VERSIONS, f"`make test-all` does not build etcd {version}"
+    folder = REPOSITORY / ".reference" / version
+    if not os.access(folder / "etcdutl", os.X_OK):  # it is built last
+        lack(f"etcd-{version}", f"it is not built: `tools/build_etcd.sh {version}` does that, and needs Go")
+    return folder
+
+
+def need_namespaces() -> None:
+    """Skip the test if this user may not create user, network, mount and process namespaces."""
+    if not has_namespaces():
+        lack("namespaces", "this machine does not allow user namespaces, or lacks `unshare`, `nsenter` or `ip`")
+
+
+@cache
+def has_namespaces() -> bool:
+    inside = ["unshare", "--user", "--map-root-user", "--net", "--mount", "--pid", "--fork"]
+    return all(map(shutil.which, ("unshare", "nsenter", "ip"))) and _runs([*inside, "ip", "link", "set", "lo", "up"])
 
 
 @cache
