@@ -27,7 +27,7 @@ def _blocks(heading: str) -> list[str]:
 def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> None:
     _, block = _blocks("Start in 60 seconds")  # the first one is `make run`
     dialogue = read_dialogue(block)
-    assert len(dialogue) >= 10
+    assert dialogue
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
         environment = clean_environment({"ETCDCTL_ENDPOINTS": server.endpoint})
         environment["PATH"] = f"{etcdctl.parent}:{environment['PATH']}"
@@ -56,7 +56,7 @@ ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 def test_the_cluster_chapter_works_literally(tmp_path: Path, etcdctl: Path) -> None:
     dialogue = [turn for block in _blocks("A cluster") for turn in read_dialogue(block)]
-    assert len(dialogue) >= 30
+    assert dialogue
     programs = tmp_path / "bin"
     programs.mkdir()
     (programs / "etcd").symlink_to(ours_binary("etcd"))

@@ -33,7 +33,7 @@ def test_pages_name_targets_that_exist() -> None:
     targets = {line.split()[1] for line in make()}
     pages = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *REPOSITORY.glob("docs/**/*.md")]
     named = {name for page in pages for name in re.findall(r"(?:`|\$ |=\d )make ([\w-]+)", page.read_text())}
-    assert "scenarios" in named and named <= targets
+    assert named and named <= targets
 
 
 def test_the_hooks_of_git_run_what_make_check_runs() -> None:

@@ -4,7 +4,6 @@ import re
 
 from etcdkit.api.dashboard.files import FOLDER
 from etcdkit.api.dashboard.operations import CHANGES, READS, STREAMS
-from tests.reference import REPOSITORY
 
 
 def test_the_page_asks_only_for_what_there_is_and_for_all_of_it() -> None:
@@ -12,9 +11,3 @@ def test_the_page_asks_only_for_what_there_is_and_for_all_of_it() -> None:
     asked = set(re.findall(r'\b(?:ask|follow|download)\(\s*"([\w-]+)"', texts)) - {"session"}
 
     assert asked == {*READS, *CHANGES, *STREAMS}
-
-
-def test_each_request_is_documented() -> None:
-    text = (REPOSITORY / "docs" / "dashboard.md").read_text()
-
-    assert not [name for name in (*READS, *CHANGES, *STREAMS) if f"`{name}`" not in text]

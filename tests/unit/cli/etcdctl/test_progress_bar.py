@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
-from etcdkit.cli.etcdctl.progress_bar import ProgressBar, terminal_columns
+from etcdkit.cli.etcdctl.progress_bar import ProgressBar
 
 
 def bar(total: int = 10_000, columns: int = 80) -> ProgressBar:
@@ -41,5 +44,6 @@ def test_the_estimate_goes_on_while_nothing_happens() -> None:
     assert shown.text(1, 3610.0).endswith(" 2h59m50s")
 
 
-def test_a_program_may_have_no_terminal() -> None:
-    assert terminal_columns() >= 0
+def test_a_program_without_a_terminal_has_no_columns() -> None:
+    code = "from etcdkit.cli.etcdctl.progress_bar import terminal_columns; print(terminal_columns())"
+    assert subprocess.check_output([sys.executable, "-c", code], start_new_session=True) == b"0\n"
