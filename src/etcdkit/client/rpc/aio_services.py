@@ -227,7 +227,7 @@ class Maintenance:
         member must be reached."""
         deadline = self._client.deadline(open_timeout)
         async with aclosing(
-            self._client.read_stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), deadline=deadline)
+            self._client.read_stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), needs_leader=False, deadline=deadline)
         ) as messages:
             async for message in messages:
                 yield rpc.SnapshotResponse.FromString(message)

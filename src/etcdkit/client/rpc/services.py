@@ -229,8 +229,10 @@ class Maintenance:
     def snapshot(self, open_timeout: float | None = None) -> Iterator[rpc.SnapshotResponse]:
         """Stream the member's database; the last message is the SHA-256 of the rest. `open_timeout`: seconds until a
         member must be reached."""
+        deadline = self._client.deadline(open_timeout)
         try:
-            with self._client.open_stream(method.SNAPSHOT_PATH, self._client.deadline(open_timeout)) as stream:
+            # The last member of a cluster that has lost its majority has no leader, and its data is needed most.
+            with self._client.open_stream(method.SNAPSHOT_PATH, deadline, needs_leader=False) as stream:
                 stream.write(rpc.SnapshotRequest().SerializeToString())
                 stream.finish_writing()
                 while (message := stream.read()) is not None:
