@@ -5,11 +5,17 @@ unexport PYTHONDONTWRITEBYTECODE
 
 ARGS ?=
 SECONDS ?= 30
-DIR ?= ../shared/reference/raft-testdata
+DIR ?= .reference/raft-scenarios
+PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
+UNIT_TESTS = tests/unit -m "not slow"
+# Between them they use every library that the product depends on.
+LIBRARY_TESTS = $(addprefix tests/unit/, api/ops api/gateway state/auth storage/backend server/metrics embed/discovery \
+	transport/tls transport/test_http1.py embed/test_self_signed.py embed/settings/test_config_file.py) \
+	$(addprefix tests/compat/test_, ops_real.py gateway_real.py gateway_streams_real.py slow_log_real.py)
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run unit test format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign round-trip browser screenshots scenarios docs wheels wheel-test setup dev
+.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign round-trip browser screenshots scenarios docs wheels wheel-test setup dev
 
 help:                 ## print this list
 	@awk -F ' *## ' '/^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -18,10 +24,32 @@ run: setup            ## start a member on 127.0.0.1:2379 (its data in ./default
 	exec .venv/bin/etcd $(ARGS)
 
 unit: dev             ## the unit tests that start no members or clusters: a minute on two cores
-	.venv/bin/python -m pytest tests/unit tests/tidy -m "not slow" --numprocesses=3 --dist=loadfile $(ARGS)
+	.venv/bin/python $(PYTEST) tests/tidy $(UNIT_TESTS) $(ARGS)
 
-test: dev             ## every test, and the real etcd as judge: about 17 minutes on two cores
-	.venv/bin/python -m pytest --numprocesses=4 --dist=loadfile $(ARGS)
+test: dev             ## every package, the comparison with the real etcd, crashes, the simulator: 6 minutes on two cores
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh quick)" .venv/bin/python $(PYTEST) --part=quick $(ARGS)
+
+test-rest: dev        ## the slow rest (tests/rest.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
+
+test-all:             ## test, then test-rest
+	$(MAKE) test
+	$(MAKE) test-rest
+
+test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml admits
+	.venv/bin/python tools/environment.py lowest
+	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
+
+test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
+	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(UNIT_TESTS) $(ARGS); \
+	else [ $$? = 3 ]; fi
+
+coverage:             ## the lines that `make test` does not reach, or the tests in ARGS; turns ETCDKIT_PURE=1 on
+	@ETCDKIT_PURE=1 tools/setup.sh dev
+	.venv/bin/python tools/environment.py coverage
+	-build/env-coverage/bin/python $(PYTEST) $(or $(ARGS),--part=quick)
+	build/env-coverage/bin/python -m coverage combine --quiet
+	build/env-coverage/bin/python -m coverage report
 
 format: .venv/bin/ruff ## put imports in order, and lay the code out as `make check` wants it
 	.venv/bin/ruff check --select I --fix .
@@ -36,6 +64,7 @@ check: dev            ## style, types, import floors, generated code
 	.venv/bin/python tools/generate_sync_client.py --check
 
 bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
+	@tools/clients.sh quick >/dev/null
 	.venv/bin/python -m benchmarks $(ARGS)
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
@@ -51,6 +80,7 @@ sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, 
 	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 v2-compare: dev       ## the v2 API of ours and of the real 3.4.23: the same 2,000 random requests, for each of ten seeds
+	@tools/clients.sh quick >/dev/null
 	ETCDKIT_V2_SEEDS=10 ETCDKIT_V2_STEPS=2000 .venv/bin/python -m pytest tests/compat/test_v2_keys_real.py
 
 proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with the real etcd: about 3 minutes
@@ -68,13 +98,14 @@ client-campaign: dev  ## the Python client while members fail ROUNDS times (defa
 round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 kills; and all restores of points in time
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
 	.venv/bin/python -m pytest tests/compat/test_round_trip_real.py tests/compat/test_point_in_time_real.py
+
 browser: dev          ## the dashboard in Chromium, each view and action, ours and the real etcd: 2 minutes
-	ETCDKIT_BROWSER=1 .venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
+	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
 
 screenshots: dev      ## take the pictures in docs/dashboard again: 2 minutes
 	.venv/bin/python -m tests.screenshots
 
-scenarios: dev        ## replay raft scenario files below DIR
+scenarios: dev        ## replay the raft scenario files below DIR (default: those of Go's library, which test-rest fetches)
 	.venv/bin/python tools/scenarios.py $(DIR)
 
 docs:                 ## the documentation site, into build/site

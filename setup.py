@@ -3,7 +3,7 @@
     transport/http2/_nghttp2.pyx   by Cython, always: the binding to libnghttp2
     [tool.etcdkit.compiled]        by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
-Why, and what it brings: docs/decisions/0004-mypyc.md.
+ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/decisions/0004-mypyc.md.
 """
 
 import os
@@ -50,7 +50,7 @@ def make_extensions() -> list[Extension]:
         extra_compile_args=["-O2"],
     )
     extensions: list[Extension] = cythonize([nghttp2], language_level=3)
-    if os.environ.get("ETCDKIT_PURE", "") not in ("", "0"):
+    if (os.environ.get("ETCDKIT_PURE") or os.environ.get("ETCDPY_PURE") or "0") != "0":
         return extensions
 
     from mypyc.build import mypycify

@@ -1,22 +1,30 @@
-"""Before any test: what is compiled must be what the sources say, and no example of hypothesis is in a hurry."""
+"""What holds for all tests: a fresh build, seeded examples, the two parts, and the mark `needs`."""
 
 from __future__ import annotations
 
 import os
+import signal
+from collections.abc import Iterator
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests import parts
+from tests.clients.machine import need_namespaces, need_program
 from tools.compiled import Compiled
 
-# New examples are for developers: in CI (.ci/run sets that variable) the same commit sees the same ones.
+# The same commit sees the same examples, unless ETCDKIT_NEW_EXAMPLES is set.
 settings.register_profile(
     "etcdkit",
     deadline=None,
-    derandomize="ETCDKIT_MUST_HAVE" in os.environ,
+    derandomize=not os.environ.get("ETCDKIT_NEW_EXAMPLES"),
     suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("etcdkit")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parts.add_option(parser)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -25,3 +33,33 @@ def pytest_configure(config: pytest.Config) -> None:
             "compiled modules are older than their sources: `make dev` builds them anew, "
             "`ETCDKIT_PURE=1 make dev` takes them away"
         )
+    if config.getoption("part"):
+        config.pluginmanager.register(parts.Part(config))
+    # A script that starts the tests with `&` makes them ignore these.
+    for number in (signal.SIGINT, signal.SIGQUIT):
+        stop_passing_on_ignored(number)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for mark in item.iter_markers("needs"):
+        for what in mark.args:
+            if what == "namespaces":
+                need_namespaces()
+            else:
+                need_program(what)
+
+
+def stop_passing_on_ignored(number: signal.Signals) -> None:
+    """Programs inherit an ignored signal, but not a handler. So ignore it with a handler."""
+    if signal.getsignal(number) == signal.SIG_IGN:
+        signal.signal(number, lambda *_: None)
+
+
+@pytest.fixture
+def default_sighup() -> Iterator[None]:
+    """Programs that the test starts get SIGHUP, even under `nohup`. Those of other tests stay protected."""
+    before = signal.getsignal(signal.SIGHUP)
+    stop_passing_on_ignored(signal.SIGHUP)
+    yield
+    signal.signal(signal.SIGHUP, before)

@@ -7,12 +7,15 @@ version=$1
 folder=$PWD/.reference/$version
 [ -x "$folder/etcdutl" ] && exit
 command -v go >/dev/null || { echo "Go is missing: https://go.dev/dl" >&2; exit 1; }
+echo "building etcd $version into .reference/$version"
 mkdir -p "$folder/source"
 cd "$folder/source"
 printf 'module judge\n\ngo 1.24\n' >go.mod
 export GOFLAGS=-mod=mod CGO_ENABLED=0
 source=go.etcd.io/etcd
 go get $source/server/v3@v"$version" $source/etcdctl/v3@v"$version" $source/etcdutl/v3@v"$version"
-go build -o "$folder/etcd" $source/server/v3
-go build -o "$folder/etcdctl" $source/etcdctl/v3
-go build -o "$folder/etcdutl" $source/etcdutl/v3
+# Without debug information it builds faster; the machine code is the same.
+build() { go build -gcflags=all=-dwarf=false -ldflags=-w -o "$folder/$1" "$source/$2/v3"; }
+build etcd server
+build etcdctl etcdctl
+build etcdutl etcdutl

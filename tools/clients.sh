@@ -1,49 +1,76 @@
 #!/usr/bin/env bash
-# Installs the programs of others that tests need, if run as root on Debian: PostgreSQL for Patroni, Prometheus,
-# vip-manager, Chromium, and the etcd 3.4 of Debian 12. Node is not installed: Debian's npm needs hundreds of packages.
+# Sets up the programs of others that tests need, as far as this machine and this user allow. The Makefile calls it.
 #
-# Prints the names of the programs that are available afterwards. If they are exported as ETCDKIT_MUST_HAVE, tests that
-# miss one of them fail instead of being skipped.
+#   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
+#   tools/clients.sh          also Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5, 3.6
+#                             and 3.7, and the scenarios of its raft library
 #
-# Nothing is started: no PostgreSQL cluster is created, and the others are only unpacked, into .clients/debian.
+# Node is not installed: Debian's npm needs hundreds of packages.
+#
+# Prints the names of what is available afterwards. If they are exported as ETCDKIT_MUST_HAVE, tests that miss one of them
+# fail instead of being skipped. What cannot be had is named on standard error; the exit code is 0 even then.
+#
+# Nothing is started: no PostgreSQL cluster is created, and the other servers are only unpacked, into .clients/debian.
 cd "$(dirname "$0")/.."
 folder=.clients/debian
+raft=go.etcd.io/raft/v3@v3.7.0
+wanted="etcd34 prometheus vipmanager postgresql chromium node etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 raft-scenarios"
+[ "${1:-}" = quick ] && wanted=etcd34
 
-has_postgresql() { ls /usr/lib/postgresql/*/bin/initdb; } >/dev/null 2>&1
-has_prometheus() { command -v prometheus && command -v promtool || [ -x $folder/usr/bin/promtool ]; } >/dev/null 2>&1
-has_etcd34() { [ -x $folder/usr/bin/etcd ] && $folder/usr/bin/etcdctl version | grep 'etcdctl version: 3\.4\.'; } >/dev/null 2>&1
-has_vipmanager() { command -v vip-manager || [ -x $folder/usr/bin/vip-manager ]; } >/dev/null 2>&1
-has_chromium() { command -v chromium; } >/dev/null 2>&1
-has_node() { command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version; } >/dev/null 2>&1
+has() {
+  case $1 in
+    etcd34) [ -x $folder/usr/bin/etcd ] && $folder/usr/bin/etcdctl version | grep 'etcdctl version: 3\.4\.' ;;
+    prometheus) command -v prometheus && command -v promtool || [ -x $folder/usr/bin/promtool ] ;;
+    vipmanager) command -v vip-manager || [ -x $folder/usr/bin/vip-manager ] ;;
+    postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
+    chromium) command -v chromium ;;
+    node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
+    etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
+    raft-scenarios) [ -d .reference/raft-scenarios ] ;;
+  esac
+} >/dev/null 2>&1
 
-install() { DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"; }
+get() {
+  case $1 in
+    # Other releases of Debian have another etcd in that package.
+    etcd34) update && apt-cache show --no-all-versions etcd-server | grep -q '^Version: 3\.4\.' && unpack etcd-server etcd-client ;;
+    prometheus) unpack prometheus ;;
+    vipmanager) unpack vip-manager ;;
+    postgresql)
+      install postgresql-common || return
+      sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
+      install postgresql ;;
+    chromium) install chromium ;;
+    etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
+    raft-scenarios)
+      command -v go >/dev/null && go mod download $raft && mkdir -p .reference &&
+        cp -rT --no-preserve=mode "$(go env GOMODCACHE)/$raft" .reference/raft-scenarios.new &&
+        mv .reference/raft-scenarios.new .reference/raft-scenarios ;;
+  esac
+}
 
-install_postgresql() {
-  install postgresql-common || return
-  sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
-  install postgresql
+# An ordinary user cannot update the lists of packages, but can download with those that are there.
+update() {
+  command -v apt-get >/dev/null || return
+  [ "$(id -u)" != 0 ] || [ -n "${is_updated:-}" ] || apt-get update -qq
+  is_updated=1
+}
+
+install() {
+  [ "$(id -u)" = 0 ] && update && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
 }
 
 unpack() {
-  mkdir -p $folder || return
+  update && mkdir -p $folder || return
   for package in "$@"; do
-    (cd $folder && apt-get download -qq "$package" && dpkg-deb -x "$package"_*.deb . && rm "$package"_*.deb)
+    (cd $folder && apt-get download -qq "$package" && dpkg-deb -x "$package"_*.deb . && rm "$package"_*.deb) || return
   done
 }
 
-has_all() { has_postgresql && has_prometheus && has_etcd34 && has_vipmanager && has_chromium; }
-
-if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null && ! has_all; then
-  {
-    apt-get update -qq
-    has_postgresql || install_postgresql
-    has_prometheus || unpack prometheus
-    has_etcd34 || unpack etcd-server etcd-client
-    has_vipmanager || unpack vip-manager
-    has_chromium || install chromium
-  } >&2 2>&1
-fi
-for what in postgresql prometheus etcd34 vipmanager chromium node; do
-  has_$what && echo $what
+for what in $wanted; do
+  if has "$what" || { get "$what" >&2; has "$what"; }; then
+    echo "$what"
+  else
+    echo "$what cannot be had here: its tests are skipped" >&2
+  fi
 done
-true

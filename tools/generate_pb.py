@@ -17,7 +17,7 @@ from grpc_tools import protoc
 SOURCE = Path(__file__).resolve().parent.parent / "src"
 PB = SOURCE / "etcdkit" / "pb"
 # protoc lets its modules refuse every library older than itself, which would force the newest protobuf on all programs
-# that use our client. What these modules call is the same since 5.26; tests/clients/test_protobuf.py runs the oldest.
+# that use our client. `make test-lowest` runs these modules with the oldest library that we admit.
 VERSION_CHECK = re.compile(rb"from google\.protobuf import runtime_version.*\n|_runtime_version\.Validate[^)]*\)\n")
 TYPES_PLUGIN = Path(sys.executable).with_name("protoc-gen-mypy")
 

@@ -1,7 +1,7 @@
 """Programs of others that a machine may have or not: PostgreSQL, Prometheus, etcd 3.4, vip-manager, Chromium, Node.
 
-Who has them not sees their tests skipped, with the reason. Where they were installed for the tests (.ci/run), the
-variable ETCDKIT_MUST_HAVE names them, and a missing one is a failure: what silently did not happen proves nothing.
+Without one of them, its tests are skipped with the reason. The Makefile names in ETCDKIT_MUST_HAVE what
+tools/clients.sh has set up; a test that misses one of those fails, so that no comparison is left out by mistake.
 """
 
 from __future__ import annotations
@@ -42,7 +42,13 @@ def find_postgresql() -> Path | None:
 
 def need(what: str, find: Callable[[], Path | None]) -> Path:
     """Return what `find` finds; skip the test where there is nothing, fail it where it must be there."""
-    return find() or lack(what, "it is not on this machine (on Debian, tools/clients.sh gets what can be had quickly)")
+    return find() or lack(what, "it is not on this machine (`make test-rest` sets up what it can)")
+
+
+def need_program(name: str) -> None:
+    """Skip the test if that program is not on the PATH."""
+    if not shutil.which(name):
+        lack(name, "it is not on the PATH (`make dev` names its package)")
 
 
 def lack(what: str, reason: str) -> NoReturn:

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -15,15 +14,16 @@ from typing import Final
 
 import pytest
 
+from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
-from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
+from tests.reference import clean_environment, reference_binary, start_reference_etcd
 
-NEWER: Final = Path(os.environ.get("ETCDKIT_NEWER_BIN") or REPOSITORY / ".reference" / "3.6.17")
+pytestmark = pytest.mark.slow
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(not os.access(NEWER / "etcdutl", os.X_OK), reason="no etcd 3.6: `make newer` builds it"),
-]
+
+def newer(program: str) -> Path:
+    return go_etcd("3.6.17") / program
+
 
 HASHES: Final = [
     "hashkv saved.db",
@@ -87,24 +87,24 @@ def level(text: str) -> str:
 
 @pytest.mark.parametrize("line", HASHES)
 def test_hashes_are_told_alike(line: str, copy: Path) -> None:
-    assert run(ours_binary("etcdutl"), line, copy) == run(NEWER / "etcdutl", line, copy)
+    assert run(ours_binary("etcdutl"), line, copy) == run(newer("etcdutl"), line, copy)
 
 
 @pytest.mark.parametrize("line", MIGRATIONS)
 def test_a_migration_says_the_same(line: str, copy: Path, tmp_path: Path) -> None:
     other = Path(shutil.copytree(copy, tmp_path / "other"))
 
-    assert run(ours_binary("etcdutl"), line, copy) == run(NEWER / "etcdutl", line, other)
+    assert run(ours_binary("etcdutl"), line, copy) == run(newer("etcdutl"), line, other)
 
 
 def test_a_migrated_member_goes_on_in_3_6_and_the_way_back_is_judged_alike(copy: Path, tmp_path: Path) -> None:
     assert run(ours_binary("etcdutl"), "migrate --data-dir=data.etcd --target-version=3.6", copy)[0] == 0
-    with start_reference_etcd(copy, name="data", binary=NEWER / "etcd") as server:
-        code, out, _ = run(NEWER / "etcdctl", f"--endpoints={server.endpoint} endpoint hashkv", copy)
+    with start_reference_etcd(copy, name="data", binary=newer("etcd")) as server:
+        code, out, _ = run(newer("etcdctl"), f"--endpoints={server.endpoint} endpoint hashkv", copy)
     assert code == 0
     other = Path(shutil.copytree(copy, tmp_path / "other"))
     back = "migrate --data-dir=data.etcd --target-version=3.5"
-    assert run(ours_binary("etcdutl"), back, copy) == run(NEWER / "etcdutl", back, other)
+    assert run(ours_binary("etcdutl"), back, copy) == run(newer("etcdutl"), back, other)
 
     of_file = run(ours_binary("etcdutl"), "hashkv saved.db", copy)[1]
     assert out.split(", ")[1] == of_file.split(",")[0]
@@ -129,11 +129,11 @@ DOWNGRADES: Final = [
 def test_a_downgrade_is_prepared_alike(tmp_path: Path) -> None:
     def answers(program: Path, name: str) -> list[tuple[int, str, str]]:
         """Return exit code, output and error of each line on a new cluster, without the log lines of retries."""
-        with start_reference_etcd(tmp_path, name=name, binary=NEWER / "etcd") as server:
+        with start_reference_etcd(tmp_path, name=name, binary=newer("etcd")) as server:
             found = [run(program, f"--endpoints={server.endpoint} {line}", tmp_path) for line in DOWNGRADES]
         return [(code, out, re.sub(r"(?m)^\{.*\n", "", error)) for code, out, error in found]
 
-    assert answers(ours_binary("etcdctl"), "ours") == answers(NEWER / "etcdctl", "theirs")
+    assert answers(ours_binary("etcdctl"), "ours") == answers(newer("etcdctl"), "theirs")
 
 
 COMPLETIONS: Final = [
@@ -147,6 +147,6 @@ def test_the_tab_key_offers_the_same(words: list[str], tmp_path: Path) -> None:
     """The scripts of `completion` are our own, but ask the program in the same way."""
     theirs, ours = (
         subprocess.run([program, "__completeNoDesc", *words], capture_output=True, env=clean_environment()).stdout
-        for program in (NEWER / "etcdctl", ours_binary("etcdctl"))
+        for program in (newer("etcdctl"), ours_binary("etcdctl"))
     )
     assert ours == theirs

@@ -162,6 +162,7 @@ def test_local_time_in_names(tmp_path: Path, whose: str) -> None:
 
 
 @pytest.mark.parametrize("whose", WHOSE)
+@pytest.mark.usefixtures("default_sighup")
 def test_a_hangup_ends_it(tmp_path: Path, whose: str) -> None:
     """As any program that does not know the signal."""
     assert Run(tmp_path, whose, []).stop(signal.SIGHUP) == -signal.SIGHUP

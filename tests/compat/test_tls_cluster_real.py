@@ -129,6 +129,7 @@ def outsider(tmp_path: Path, authority: Authority, how: str) -> Pair:
 
 @pytest.mark.parametrize("whose", ["ours", "real"])
 @pytest.mark.parametrize("how", ["other authority", "other name", "other address", "revoked"])
+@pytest.mark.needs("curl")
 def test_who_may_not_be_a_peer(tmp_path: Path, whose: str, how: str) -> None:
     """An outsider's requests to the peer port get no answer, those of a member do."""
     authority = Authority(tmp_path, "ca")

@@ -1,8 +1,7 @@
-"""The dashboard in a real browser. The first test runs always; `make browser` runs the long walks, too."""
+"""The dashboard in a real browser. `make browser` runs these tests alone."""
 
 from __future__ import annotations
 
-import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,7 +20,6 @@ from tests.reference import clean_environment, start_reference_etcd
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 pytestmark = pytest.mark.slow
-long = pytest.mark.skipif("ETCDKIT_BROWSER" not in os.environ, reason="a long walk: make browser")
 
 
 @pytest.fixture
@@ -54,7 +52,6 @@ def test_each_view(tmp_path: Path, browser: Browser) -> None:
         assert not page.problems
 
 
-@long
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_each_action_while_a_member_dies(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Members of ours serve the page themselves; etcd 3.5.1 gets it from etcdctl."""
@@ -87,7 +84,6 @@ def walk_all(address: str, cluster: RunningCluster, browser: Browser) -> None:
         assert not page.problems
 
 
-@long
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_roles_decide(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Root sees everything, a user who may read one prefix sees that, and nobody without a login sees anything."""

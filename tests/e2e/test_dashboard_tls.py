@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -16,10 +15,7 @@ from tests.e2e.test_dashboard import lent
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif("ETCDKIT_BROWSER" not in os.environ, reason="a long one: make browser"),
-]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("curl")]
 
 
 def ask(address: str, secret: str, *options: str) -> Any:

@@ -127,6 +127,7 @@ def test_members(cluster: Installation) -> None:
     play(cluster, MEMBERS_OF_THE_CLUSTER)
 
 
+@pytest.mark.needs("curl")
 def test_keys(cluster: Installation) -> None:
     """In one session, for a key expires meanwhile."""
     play(cluster, KEYS_BY_CURL + LOCK_QUEUE_AND_CHANGES + KEYS_OF_API_2 + KEYS_OF_API_3 + FIVE_SECONDS_LATER)

@@ -145,6 +145,7 @@ def test_a_real_3_5_has_no_such_method(tmp_path: Path) -> None:
         assert refused.value.code == UNIMPLEMENTED
 
 
+@pytest.mark.needs("curl")
 def test_the_gateway_has_no_path_for_it(server: RunningEtcd) -> None:
     command = ["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "-d", '{"key":"aw=="}']
     done = subprocess.run(

@@ -24,6 +24,7 @@ def _blocks(heading: str) -> list[str]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
+@pytest.mark.needs("curl")
 def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> None:
     _, block = _blocks("Start in 60 seconds")  # the first one is `make run`
     dialogue = read_dialogue(block)
@@ -54,6 +55,7 @@ ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--
 
 @pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
+@pytest.mark.needs("namespaces")
 def test_the_cluster_chapter_works_literally(tmp_path: Path, etcdctl: Path) -> None:
     dialogue = [turn for block in _blocks("A cluster") for turn in read_dialogue(block)]
     assert dialogue

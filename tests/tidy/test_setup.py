@@ -26,7 +26,7 @@ def test_pure_python_is_remembered_until_it_is_turned_off(tmp_path: Path) -> Non
 
     def set_up(**variables: str) -> list[str]:
         """Return what all installations so far were told."""
-        environment = {name: value for name, value in os.environ.items() if name != "ETCDKIT_PURE"}
+        environment = {name: value for name, value in os.environ.items() if not name.endswith("_PURE")}
         subprocess.run([tmp_path / "tools" / "setup.sh"], env=environment | variables, check=True)
         return (tmp_path / "installations").read_text().split()
 
@@ -35,6 +35,7 @@ def test_pure_python_is_remembered_until_it_is_turned_off(tmp_path: Path) -> Non
     assert set_up() == ["compiled", "1"], "nothing changed, so nothing is installed"
     assert set_up(ETCDKIT_PURE="0") == ["compiled", "1", "compiled"]
     assert set_up() == ["compiled", "1", "compiled"]
+    assert set_up(ETCDPY_PURE="1") == ["compiled", "1", "compiled", "1"]
 
 
 def test_who_cannot_compile_is_told_what_is_missing(tmp_path: Path) -> None:

@@ -1,7 +1,7 @@
 """Raft scenarios, replayed letter for letter: ours, and those of the raft project when they are there.
 
-The shared files are not part of this repository; ETCDKIT_SHARED names their folder (default: ../shared beside it).
-Without them a stranger's run leaves that part out; in CI it fails, for there nobody would notice.
+The published ones are not part of this repository. `make test-rest` fetches them with Go; ETCDKIT_RAFT_SCENARIOS names
+another folder, such as a checkout of etcd-io/raft.
 """
 
 from __future__ import annotations
@@ -16,12 +16,13 @@ ROOT = Path(__file__).resolve().parents[3]
 if str(ROOT) not in sys.path:
     sys.path.insert(0, str(ROOT))
 
+from tests.clients.machine import lack  # noqa: E402
 from tools import scenarios  # noqa: E402
 from tools.scenario.script import parse  # noqa: E402
 
 OWN = sorted(Path(__file__).parent.glob("*.txt"))
-SHARED = Path(os.environ.get("ETCDKIT_SHARED") or ROOT.parent / "shared") / "reference" / "raft-testdata"
-PUBLISHED = sorted(SHARED.rglob("*.txt"))
+FOLDER = Path(os.environ.get("ETCDKIT_RAFT_SCENARIOS") or ROOT / ".reference" / "raft-scenarios")
+PUBLISHED = sorted(FOLDER.glob("**/testdata/*.txt"))
 
 
 @pytest.mark.parametrize("path", OWN, ids=lambda path: path.stem)
@@ -32,18 +33,14 @@ def test_own_scenario(path: Path) -> None:
     assert count > 0
 
 
-@pytest.mark.skipif(not PUBLISHED, reason=f"no published raft scenarios at {SHARED} (set ETCDKIT_SHARED)")
-@pytest.mark.parametrize("path", PUBLISHED, ids=lambda path: f"{path.parent.name}-{path.stem}")
-def test_published_scenario(path: Path) -> None:
+@pytest.mark.parametrize("path", PUBLISHED or [None], ids=lambda path: path and path.stem)
+def test_published_scenario(path: Path | None) -> None:
+    if path is None:
+        lack("raft-scenarios", f"there are none in {FOLDER} (`make test-rest` fetches them, with Go)")
     count, problem = scenarios.check_file(path)
 
     assert not problem, problem
     assert count > 0
-
-
-@pytest.mark.skipif(not os.environ.get("CI"), reason="only CI must have the published raft scenarios")
-def test_ci_has_the_published_scenarios() -> None:
-    assert PUBLISHED, f"no published raft scenarios at {SHARED}: set ETCDKIT_SHARED"
 
 
 def test_a_difference_of_one_letter_is_found(tmp_path: Path) -> None:

@@ -20,7 +20,6 @@ def put(running: Cluster) -> None:
         channel.unary(messages.PUT_PATH, messages.put(), CHECK_SECONDS_MAX)
 
 
-@pytest.mark.parametrize("contender", list(Contender))
 def test_three_members_store_what_their_leader_is_given(contender: Contender, tmp_path: Path) -> None:
     with running_cluster(contender, tmp_path) as running:
         put(running)

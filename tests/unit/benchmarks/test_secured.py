@@ -26,8 +26,8 @@ def body(folder: Path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("contender", list(Contender))
 @pytest.mark.parametrize("is_jwt", [False, True], ids=["simple", "jwt"])
+@pytest.mark.needs("h2load")
 def test_a_token_gets_in_and_nothing_else(contender: Contender, is_jwt: bool, tmp_path: Path) -> None:
     with running_member(contender, tmp_path, with_jwt(tmp_path) if is_jwt else OPEN) as member:
         log_in(member)
@@ -48,7 +48,6 @@ def test_a_token_gets_in_and_nothing_else(contender: Contender, is_jwt: bool, tm
             channel.unary(messages.PUT_PATH, messages.put(b"another"), CHECK_SECONDS_MAX)
 
 
-@pytest.mark.parametrize("contender", list(Contender))
 def test_calls_over_tls_are_carried_out(contender: Contender, tmp_path: Path) -> None:
     with running_member(contender, tmp_path, over_tls(tmp_path)) as member:
         before = revision_of(member)

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+import pytest
 import uvloop
 
 from etcdkit.transport.grpc import GrpcServer
@@ -15,6 +16,8 @@ from etcdkit.transport.mux import Mux
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsServer
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport.tls.secure import LOG, settings_of
+
+pytestmark = pytest.mark.needs("curl")
 
 LARGE = bytes(range(256)) * 4096  # 1 MiB
 

@@ -1,0 +1,69 @@
+"""A pytest plugin that divides the tests in two: `--part=quick` is `make test`, `--part=rest` is `make test-rest`.
+
+Rules
+  * rest.txt names the rest. Every other test is quick, so a new test runs in `make test`.
+  * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
+  * Files of the rest start in the order of rest.txt, so that no long file is left for the end.
+  * Without `--part`, pytest runs what it is given.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+SKIPPED = "etcdkit/skipped"  # key in pytest's cache
+
+
+def add_option(parser: pytest.Parser) -> None:
+    parser.addoption("--part", choices=("quick", "rest"), help="only this part of the tests: see tests/rest.txt")
+
+
+def read_rest(root: Path) -> list[str]:
+    lines = [line.partition("#")[0].strip() for line in (root / "tests" / "rest.txt").read_text().splitlines()]
+    return [line for line in lines if line]
+
+
+def covers(entry: str, test: str) -> bool:
+    """Return whether `entry`, a folder, file, function or single case, includes the test or path `test`."""
+    return test == entry or test.startswith((f"{entry}/", f"{entry}::", f"{entry}["))
+
+
+class Part:
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._is_rest = config.getoption("part") == "rest"
+        self._rest = read_rest(config.rootpath) + (config.cache.get(SKIPPED, []) if self._is_rest else [])
+        self._files = [entry.partition("::")[0] for entry in self._rest]
+        self._skipped = []
+
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        """Do not import files that have no test of this part."""
+        path = collection_path.relative_to(self._config.rootpath).as_posix()
+        if self._is_rest:
+            return None if any(covers(file, path) or covers(path, file) for file in self._files) else True
+        return True if path in self._rest else None
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        chosen, others = [], []
+        for item in items:
+            is_rest = any(covers(entry, item.nodeid) for entry in self._rest)
+            (chosen if is_rest == self._is_rest else others).append(item)
+        self._config.hook.pytest_deselected(items=others)
+        items[:] = sorted(chosen, key=self._place_of_file) if self._is_rest else chosen
+
+    def _place_of_file(self, item: pytest.Item) -> int:
+        return next(place for place, file in enumerate(self._files) if covers(file, item.nodeid))
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.skipped:
+            self._skipped.append(report.nodeid)
+
+    pytest_collectreport = pytest_runtest_logreport  # a whole file can be skipped, too
+
+    def pytest_sessionfinish(self) -> None:
+        # With xdist, only the controlling process has seen all reports.
+        if not self._is_rest and not hasattr(self._config, "workerinput"):
+            self._config.cache.set(SKIPPED, sorted(set(self._skipped)))

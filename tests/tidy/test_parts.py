@@ -1,0 +1,54 @@
+"""`make test` and `make test-rest` together run each test once."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.parts import read_rest
+from tools.compiled import REPOSITORY
+
+FILES = {
+    "pytest.ini": "[pytest]\naddopts = --import-mode=importlib",
+    "tests/rest.txt": "# long\ntests/z\ntests/test_a.py::test_slow  # a function\n",
+    "tests/z/test_z.py": "def test_z(): pass",
+    "tests/test_b.py": "def test_b(): pass",
+    "tests/test_a.py": """
+import os, pytest
+@pytest.mark.parametrize("case", [1, 2])
+def test_slow(case): pass
+def test_slow_not(): pass
+@pytest.mark.skipif("HAS_GO" not in os.environ, reason="no Go")
+def test_go(): pass
+""",
+    "conftest.py": """
+from parts import Part, add_option
+def pytest_addoption(parser): add_option(parser)
+def pytest_configure(config): config.pluginmanager.register(Part(config))
+""",
+}
+
+
+def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> None:
+    for name, text in FILES.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+
+    def passed(*words: str, **variables: str) -> list[str]:
+        command = [sys.executable, "-m", "pytest", "-q", "-rp", "-p", "xdist", *words]
+        variables |= {"PYTHONPATH": f"{tmp_path}:{REPOSITORY}/tests", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        printed = subprocess.check_output(command, cwd=tmp_path, env={"PATH": os.defpath} | variables, text=True)
+        return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
+
+    assert passed("--part=quick", "--numprocesses=1") == ["slow_not", "b"]
+    assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[2]", "go"]
+
+
+def test_the_rest_names_tests_that_exist() -> None:
+    for entry in read_rest(REPOSITORY):
+        path, _, test = entry.partition("::")
+        assert (REPOSITORY / path).exists(), entry
+        assert not test or f"def {test.partition('[')[0]}(" in (REPOSITORY / path).read_text(), entry

@@ -1,0 +1,103 @@
+"""Creates a further virtual environment for the tests, as build/env-KIND. The Makefile calls it with .venv's Python.
+
+python tools/environment.py lowest      each library at the lowest version that pyproject.toml admits
+python tools/environment.py coverage    every Python process records the lines that it runs
+python tools/environment.py newest      the newest Python on the PATH or in pyenv; exit code 3 if .venv has it already
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
+import tomllib
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+REPOSITORY: Final = Path(__file__).resolve().parent.parent
+PROJECT: Final = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
+EXIT_NONE_NEWER: Final = 3
+# The variable is set here, because tests start members with an empty environment.
+START_COVERAGE: Final = (
+    f"import os, coverage; os.environ['COVERAGE_PROCESS_START'] = {str(REPOSITORY / 'pyproject.toml')!r}; "
+    f"os.environ['COVERAGE_FILE'] = {str(REPOSITORY / 'build/coverage/data')!r}; coverage.process_startup()"
+)
+
+
+def lowest_versions() -> list[str]:
+    """Return a pin for each library that the product needs."""
+    pins = []
+    for requirement in [*PROJECT["dependencies"], *PROJECT["optional-dependencies"]["server"]]:
+        found = re.match(r"([\w.\[\]-]+)>=([\d.]+)", requirement)
+        assert found, f"{requirement} has no lowest version"
+        pins.append(f"{found[1]}=={found[2]}")
+    return pins
+
+
+def create(folder: Path, python: str, requirements: Sequence[str]) -> None:
+    subprocess.run([python, "-m", "venv", "--clear", folder], check=True)
+    pip = [f"{folder}/bin/python", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
+    subprocess.run([*pip, *requirements], cwd=REPOSITORY, env=os.environ | {"ETCDKIT_PURE": "1"}, check=True)
+
+
+def create_overlay(folder: Path, requirements: Sequence[str], at_start: str = "") -> None:
+    """Create an environment with `requirements` of its own. All else comes from this one, so nothing is built."""
+    create(folder, sys.executable, requirements)
+    [packages] = folder.glob("lib/*/site-packages")
+    (packages / "overlay.pth").write_text(
+        f"import site; site.addsitedir({sysconfig.get_path('purelib')!r})\n{at_start}\n"
+    )
+    for name, target in PROJECT["scripts"].items():
+        module, _, function = target.partition(":")
+        script = folder / "bin" / name
+        script.write_text(f"#!{folder}/bin/python\nimport sys, {module}\nsys.exit({module}.{function}())\n")
+        script.chmod(0o755)
+
+
+def find_newest_python() -> tuple[int, str]:
+    """Return the minor version and the path of the newest Python that works, among those that the classifiers name."""
+    named = re.findall(r"Python :: 3\.(\d+)", " ".join(PROJECT["classifiers"]))
+    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
+    for minor in sorted(map(int, named), reverse=True):
+        name = f"python3.{minor}"
+        for path in filter(None, [shutil.which(name), *pyenv.glob(f"versions/*/bin/{name}")]):
+            # pyenv puts a script on the PATH even for a version that is not selected; that one fails.
+            if subprocess.run([path, "-c", "import venv, ensurepip"], capture_output=True, check=False).returncode == 0:
+                return minor, str(path)
+    return sys.version_info.minor, sys.executable
+
+
+def create_newest(folder: Path) -> int:
+    minor, python = find_newest_python()
+    if minor <= sys.version_info.minor:
+        print(f"skipped: there is no newer Python than 3.{sys.version_info.minor} on the PATH or in pyenv")
+        return EXIT_NONE_NEWER
+    print(f"installing etcdkit for Python 3.{minor}, without mypyc", flush=True)
+    create(folder, python, ["--editable", ".[test]"])
+    return 0
+
+
+def main(words: list[str]) -> int:
+    build = REPOSITORY / "build"
+    match words:
+        case ["lowest"]:
+            print("installing", *lowest_versions(), flush=True)
+            create_overlay(build / "env-lowest", lowest_versions())
+        case ["coverage"]:
+            shutil.rmtree(build / "coverage", ignore_errors=True)
+            (build / "coverage").mkdir(parents=True)
+            create_overlay(build / "env-coverage", ["coverage>=7.10"], START_COVERAGE)
+        case ["newest"]:
+            return create_newest(build / "env-newest")
+        case _:
+            print(__doc__, file=sys.stderr)
+            return 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
