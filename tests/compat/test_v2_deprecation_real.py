@@ -49,6 +49,16 @@ def test_v2_keys_are_warned_of_and_refused(used: Path, ports: tuple[int, int], t
     assert log.count(WARNING) == 1 and log.count('"msg":"illegal v2store content"') == 1
 
 
+def test_the_check_can_be_skipped(used: Path, ports: tuple[int, int], tmp_path: Path) -> None:
+    data = Path(shutil.copytree(used, tmp_path / "data"))
+    start = {"client_port": ports[0], "peer_port": ports[1], "data_dir": data, "binary": ours_binary("etcd")}
+
+    with start_reference_etcd(tmp_path, name="default", flags=["--v2-deprecation=write-only-skip-check"], **start):
+        pass
+
+    assert "v2 content detected, but validation check is being bypassed" in (tmp_path / "default.log").read_text()
+
+
 def test_a_member_without_v2_keys_may_be_as_far_as_it_likes(tmp_path: Path) -> None:
     for _ in range(2):
         with start_reference_etcd(

@@ -6,12 +6,11 @@ import logging
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
-from etcdkit.embed.settings.config import PEER_URL_DEFAULT, Config
+from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import pairs_text, parse_initial_cluster
 from etcdkit.server.bootstrap.recover import Folders, Recovered
@@ -20,9 +19,6 @@ from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import import_bolt, open_or_import
 from etcdkit.storage.rescue_command import rescue_hint
-
-# The first stage of --v2-deprecation: any content of the v2 store is allowed.
-V2_NOT_YET: Final = "not-yet"
 
 
 def open_backend(
@@ -86,6 +82,13 @@ def check_v2_content(recovered: Recovered, stage: str, log: logging.Logger) -> N
     store = recovered.v2store
     others = [path for path in store.list_children("/") if path != CLUSTER_NAMESPACE]
     if not any(store.list_children(path) for path in others):
+        return
+    if stage == V2_SKIP_CHECK:
+        log_warn(
+            log,
+            f"WARNING: --v2-deprecation={stage} is enabled; "
+            "v2 content detected, but validation check is being bypassed",
+        )
         return
     if stage != V2_NOT_YET:
         error = f"detected disallowed custom content in v2store for stage --v2-deprecation={stage}"

@@ -16,8 +16,7 @@ from etcdkit.api.v2.keys import KeysHandler
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
-from etcdkit.embed.member_files import V2_NOT_YET
-from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.embed.settings.urls import read_urls
 from etcdkit.server.server import Server
 

@@ -42,6 +42,8 @@ SHADOWED_TEXT: Final = (
 )
 # Older systemd units repeat variables of their EnvironmentFile= as flags; etcd 3.4 was the first to refuse that.
 SHADOWED_ADVICE: Final = "remove these flags from the command line; in a systemd unit it is the line ExecStart="
+# A line of its own, because etcd's errors do not name the file.
+FILE_REFUSED_TEXT: Final = "the error is in the configuration file"
 LOADED_TEXT: Final = (
     "loaded server configuration, other configuration command line flags and environment variables "
     "will be ignored if provided"
@@ -76,7 +78,7 @@ def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepare
         log_info(early, SHADOWED_ADVICE, flags=error.flags)
         raise EarlyExit(EXIT_REFUSED) from None
     except ConfigError as error:
-        _refuse(early, arguments, error)
+        _refuse(early, arguments, error, path=_file_name(parsed, environment))
         raise EarlyExit(EXIT_REFUSED) from None
     finally:
         close_logger(early)
@@ -124,14 +126,14 @@ def _gather(
         raise EarlyExit(EXIT_OK)
     path = _file_name(parsed, environment)
     if path:
-        return config_of_file(_read_file(path))
+        return config_of_file(_read_file(path, log))
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")
     return config_of_flags(parsed)
 
 
-def _read_file(path: str) -> ParsedServerFlags:
+def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:
     # Imported here because most members are configured by flags, and a YAML parser is large.
     from etcdkit.embed.settings.config_file import ConfigFileExit, read_config_file
 
@@ -139,14 +141,17 @@ def _read_file(path: str) -> ParsedServerFlags:
         return read_config_file(path)
     except ConfigFileExit as error:
         print(error, file=sys.stderr)
+        log_info(log, FILE_REFUSED_TEXT, path=path)
         raise EarlyExit(EXIT_REFUSED) from None
 
 
-def _refuse(log: logging.Logger, arguments: Sequence[str], error: ConfigError) -> None:
+def _refuse(log: logging.Logger, arguments: Sequence[str], error: ConfigError, *, path: str) -> None:
     log_info(log, "Running: ", args=list(arguments))
     log_warn(log, "failed to verify flags", error=error)
     if isinstance(error, AdvertiseUrlsUnset):
         log_warn(log, "advertise client URLs are not set", error=error)
+    if path:
+        log_info(log, FILE_REFUSED_TEXT, path=path)
     if error.advice:
         log_info(log, error.advice)
 
@@ -159,7 +164,7 @@ def _check(config: Config, arguments: Sequence[str], log: logging.Logger, *, pat
         # An invalid setting is reported before one that is not supported yet.
         refuse_unsupported(config if fault is None else _without_faults(config))
     except ConfigError as error:
-        _refuse(log, arguments, error)
+        _refuse(log, arguments, error, path=path)
         raise EarlyExit(EXIT_REFUSED) from None
     if path:
         log_info(log, LOADED_TEXT, path=path)

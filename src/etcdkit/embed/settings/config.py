@@ -34,6 +34,11 @@ KEEPALIVE_SECONDS_DEFAULT: Final = 7_200.0
 KEEPALIVE_TIMEOUT_SECONDS_DEFAULT: Final = 20.0
 KEEPALIVE_SECONDS_MIN: Final = 1.0
 
+# The first stage of --v2-deprecation: the v2 API may be served.
+V2_NOT_YET: Final = "not-yet"
+# Like write-only, but a member starts although it has v2 keys.
+V2_SKIP_CHECK: Final = "write-only-skip-check"
+
 # Upstream's rafthttp.DefaultConnReadTimeout and -WriteTimeout: a shorter timeout than that of the peers is useless.
 RAFT_TIMEOUT_SECONDS_MIN: Final = 5.0
 
@@ -90,8 +95,9 @@ class Config(ServerSettings):
     auto_compaction_retention: str = "0"
     auto_compaction_mode: str = "periodic"
     enable_v2: bool = True
+    is_enable_v2_given: bool = False  # Whether the user has set it: unlike in etcd, it is on by default.
     enable_v2v3: str = ""
-    v2_deprecation: str = "not-yet"
+    v2_deprecation: str = V2_NOT_YET
 
     # Security
     cert_file: str = ""
@@ -100,7 +106,7 @@ class Config(ServerSettings):
     client_key_file: str = ""
     client_cert_auth: bool = False
     client_crl_file: str = ""
-    client_cert_allowed_hostname: str = ""
+    client_cert_allowed_hostname: str | tuple[str, ...] = ""  # A text is comma-separated, also in the two for peers.
     trusted_ca_file: str = ""
     auto_tls: bool = False
     peer_cert_file: str = ""
@@ -109,8 +115,8 @@ class Config(ServerSettings):
     peer_client_key_file: str = ""
     peer_client_cert_auth: bool = False
     peer_trusted_ca_file: str = ""
-    peer_cert_allowed_cn: str = ""
-    peer_cert_allowed_hostname: str = ""
+    peer_cert_allowed_cn: str | tuple[str, ...] = ""
+    peer_cert_allowed_hostname: str | tuple[str, ...] = ""
     peer_auto_tls: bool = False
     peer_crl_file: str = ""
     peer_skip_client_san_verification: bool = False

@@ -9,6 +9,8 @@ Keys are the names of the flags, in upper or lower case, with these exceptions:
     initial-cluster-state                                 checked with all other settings, not here
     durations                                             whole nanoseconds
 
+The file is in UTF-8, UTF-16 or UTF-32, with any line ends; comments may be in any code page.
+
 Unknown keys are ignored, and null means that a key is not set, as in etcd: its own sample file has unknown keys. etcd
 converts the YAML to JSON and decodes that into a Go struct; the error texts are those of Go's decoder.
 
@@ -21,10 +23,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, ServerFlag
 from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags
-from etcdkit.embed.settings.go_yaml import load_document
+from etcdkit.embed.settings.go_yaml import find_line_with, load_document
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
 # A configuration has a page or two; a larger file is a mistake.
@@ -37,6 +40,7 @@ _GO_TYPES: Final = {"duration": "time.Duration", "strings": "[]string", "cipher-
 _NUMERIC_TYPES: Final = frozenset({*NUMBER_RANGES, "time.Duration"})
 # Keys with a list as their value; all other lists are comma-separated texts, as in flags.
 _LIST_KEYS: Final = frozenset({"log-outputs", "cipher-suites"})
+_NAME_LIST_KEYS: Final = frozenset({"allowed-cn", "allowed-hostname"})
 
 _TLS_KEYS: Final[Mapping[str, str]] = {
     "cert-file": "cert-file",
@@ -93,10 +97,23 @@ def _read(path: str) -> str:
         raise ConfigError(f"open {path}: {(error.strerror or str(error)).lower()}") from None
     if len(content) > FILE_BYTES_MAX:
         raise ConfigError(f"{Path(path)}: larger than {FILE_BYTES_MAX} bytes")
+    return _decode(content)
+
+
+def _decode(content: bytes) -> str:
+    encoding = detect_encoding(content)
     try:
-        return content.decode()
+        return content.decode(encoding)
     except UnicodeDecodeError:
-        raise ConfigError("error converting YAML to JSON: yaml: invalid leading UTF-8 octet") from None
+        text = content.decode(encoding, errors="replace")
+    # Probably a code page such as Windows-1252. Nothing says which one, but in comments it does not matter.
+    line = find_line_with(text, "\N{REPLACEMENT CHARACTER}")
+    if line is not None:
+        raise ConfigError(
+            "error converting YAML to JSON: yaml: invalid leading UTF-8 octet",
+            f"line {line} has a character in an unknown encoding; save the file as UTF-8",
+        )
+    return text
 
 
 def _load(text: str) -> Any:
@@ -166,12 +183,12 @@ def _read_map(parsed: ParsedServerFlags, name: str, flags: Mapping[str, str], va
             if name == "socket-options":
                 continue
             raise _refuse(setting, f"{name}.{key}", "bool")
-        parsed.values[flag.name] = setting if flag.kind == "bool" else _names(setting)
-
-
-def _names(value: object) -> str:
-    """Return allowed names as one text, as in a flag; in a file they are a list."""
-    return ",".join(map(str, value)) if isinstance(value, list) else str(value)
+        if isinstance(setting, list) and str(key).lower() in _NAME_LIST_KEYS:
+            parsed.values[flag.name] = tuple(map(str, setting))  # not joined: a common name may contain a comma
+        elif isinstance(setting, list | dict):
+            raise _refuse(setting, f"{name}.{key}", "string")
+        else:
+            parsed.values[flag.name] = setting if flag.kind == "bool" else str(setting)
 
 
 def _split_urls(parsed: ParsedServerFlags) -> None:

@@ -71,6 +71,17 @@ def load_document(text: str) -> Any:
         raise ValueError(f"yaml: {error}") from None
 
 
+def find_line_with(text: str, character: str) -> int | None:
+    """Return the number of the first line with `character` in a key or value; None if only comments have it."""
+    try:
+        for token in yaml.scan(text, Loader=GoLoader):
+            if isinstance(token, yaml.ScalarToken) and character in token.value:
+                return int(token.start_mark.line) + 1
+    except yaml.YAMLError:
+        pass  # `load_document` reports it
+    return None
+
+
 def _place(error: yaml.MarkedYAMLError) -> str:
     """Return the error's line as go-yaml counts: the parser from 0, the scanner from 1; never the first line."""
     problem, context = error.problem_mark, error.context_mark

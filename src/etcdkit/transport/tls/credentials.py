@@ -16,6 +16,7 @@ etcd also re-reads certificates and keys, but keeps the CAs that it started with
 
 from __future__ import annotations
 
+import json
 import logging
 import ssl
 from collections.abc import Sequence
@@ -166,9 +167,9 @@ def _check_settings(settings: TlsSettings) -> None:
             f"ClientKeyFile and ClientCertFile must both be present or both absent: key: {key}, cert: {cert}]"
         )
     if settings.allowed_cn and settings.allowed_hostname:
+        cns, hosts = (" ".join(map(json.dumps, names)) for names in (settings.allowed_cns, settings.allowed_hostnames))
         raise TlsFilesError(
-            "AllowedCN and AllowedHostname are mutually exclusive "
-            f'(cn="{settings.allowed_cn}", hostname="{settings.allowed_hostname}")'
+            f"AllowedCNs and AllowedHostnames are mutually exclusive (cns=[{cns}], hostnames=[{hosts}])"
         )
 
 

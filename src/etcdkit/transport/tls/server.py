@@ -119,10 +119,10 @@ def _certificate_of(tls: ssl.SSLObject | None) -> dict[str, Any]:
 
 
 def check_allowed_name(settings: TlsSettings, certificate: Mapping[str, Any]) -> None:
-    """Raise TlsRefused unless the certificate has the required name."""
-    if settings.allowed_cn and common_name(certificate) != settings.allowed_cn:
+    """Raise TlsRefused unless the certificate has one of the allowed names."""
+    if settings.allowed_cn and not (certificate and common_name(certificate) in settings.allowed_cns):
         raise TlsRefused("client certificate authentication failed")
-    if settings.allowed_hostname and not is_name_valid(certificate, settings.allowed_hostname):
+    if settings.allowed_hostname and not any(is_name_valid(certificate, host) for host in settings.allowed_hostnames):
         raise TlsRefused("client certificate authentication failed")
 
 

@@ -18,8 +18,9 @@ class TlsSettings:
     trusted_ca_file: str = ""
     client_cert_auth: bool = False
     crl_file: str = ""
-    allowed_cn: str = ""
-    allowed_hostname: str = ""
+    # Lists of names, or comma-separated as in the flags.
+    allowed_cn: str | tuple[str, ...] = ""
+    allowed_hostname: str | tuple[str, ...] = ""
     skip_client_san_verification: bool = False
     cipher_suites: tuple[str, ...] = ()
     min_version: str = VERSION_DEFAULT
@@ -33,5 +34,17 @@ class TlsSettings:
         return not self.cert_file and not self.key_file
 
     @property
+    def allowed_cns(self) -> tuple[str, ...]:
+        return _split(self.allowed_cn)
+
+    @property
+    def allowed_hostnames(self) -> tuple[str, ...]:
+        return _split(self.allowed_hostname)
+
+    @property
     def wants_client_certificates(self) -> bool:
         return self.client_cert_auth or bool(self.trusted_ca_file)
+
+
+def _split(names: str | tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(names.split(",") if isinstance(names, str) and names else names)

@@ -223,6 +223,16 @@ def test_a_file_says_where_the_log_goes(tmp_path: Path) -> None:
     assert messages[-1] == "discovery failed"
 
 
+@pytest.mark.parametrize("text", ["a: [", "listen-peer-urls: foo", "election-timeout: 3"])
+def test_an_error_in_a_file_names_the_file(tmp_path: Path, text: str) -> None:
+    (tmp_path / "etcd.yml").write_text(text)
+
+    done = run_to_the_end(tmp_path, "-m", "etcdkit", "--config-file", "etcd.yml")
+
+    assert done.returncode == 1
+    assert '"msg":"the error is in the configuration file","path":"etcd.yml"' in done.stderr
+
+
 def test_a_start_imports_only_what_a_usual_member_needs() -> None:
     """Others wait until they are needed: a start is mostly imports."""
     script = "import sys, etcdkit.cli.etcd.main, etcdkit.embed.etcd; print(*sys.modules)"

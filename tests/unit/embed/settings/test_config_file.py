@@ -69,12 +69,12 @@ def test_maps_hold_what_the_flags_of_tls_and_sockets_say(tmp_path: Path) -> None
     config = read(
         tmp_path,
         "client-transport-security: {cert-file: a, key-file: b, client-cert-auth: true}\n"
-        "peer-transport-security: {cert-file: c, allowed-cn: [d, e], skip-client-san-verification: true}\n"
+        "peer-transport-security: {cert-file: c, allowed-cn: [d, 'e,f'], skip-client-san-verification: true}\n"
         "socket-options: {reuse-port: true}\n",
     )
 
     assert (config.cert_file, config.key_file, config.client_cert_auth) == ("a", "b", True)
-    assert (config.peer_cert_file, config.peer_cert_allowed_cn) == ("c", "d,e")
+    assert (config.peer_cert_file, config.peer_cert_allowed_cn) == ("c", ("d", "e,f"))
     assert (config.peer_skip_client_san_verification, config.socket_reuse_port) == (True, True)
 
 
@@ -121,3 +121,29 @@ def test_a_file_that_is_no_configuration(tmp_path: Path) -> None:
     (tmp_path / "binary").write_bytes(b"name: \xff\n")
     with pytest.raises(ConfigError, match="invalid leading UTF-8 octet"):
         read_config_file(str(tmp_path / "binary"))
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("mark", ["", "\ufeff"], ids=["bare", "marked"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_encodings_and_line_ends(tmp_path: Path, encoding: str, mark: str, line_end: str) -> None:
+    path = tmp_path / "etcd.yml"
+    path.write_bytes(f"{mark}name: Zürich{line_end}max-wals: 3{line_end}".encode(encoding))
+
+    assert config_of_file(read_config_file(str(path))) == Config(name="Zürich", max_wals=3)
+
+
+def test_a_code_page_is_read_in_comments_and_not_guessed_in_values(tmp_path: Path) -> None:
+    path = tmp_path / "etcd.yml"
+    path.write_bytes("# für Zürich\nname: m1  # 5 €\n".encode("cp1252"))
+    assert config_of_file(read_config_file(str(path))) == Config(name="m1")
+
+    path.write_bytes("# für Zürich\nname: m1\ndata-dir: /data/Zürich\n".encode("cp1252"))
+    with pytest.raises(ConfigError) as refused:
+        read_config_file(str(path))
+    assert refused.value.advice == "line 3 has a character in an unknown encoding; save the file as UTF-8"
+
+
+def test_a_list_is_no_file_name(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match=r"array into Go struct field configYAML\.peer-transport-security\.cert-file"):
+        read(tmp_path, "peer-transport-security: {cert-file: [a]}")

@@ -27,7 +27,9 @@ def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: ServerFlag) -
 
 
 def test_every_setting_has_a_flag() -> None:
-    assert {field.name for field in dataclasses.fields(Config)} == {flag.config_field for flag in setting_flags()}
+    settings = {field.name for field in dataclasses.fields(Config)} - {"is_enable_v2_given"}
+
+    assert settings == {flag.config_field for flag in setting_flags()}
 
 
 def test_flags_of_one_setting_promise_the_same() -> None:

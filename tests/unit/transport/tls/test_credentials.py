@@ -66,8 +66,8 @@ def test_refusals_in_gos_words(settings: TlsSettings, tmp_path: Path) -> None:
     assert refusal(replace(settings, client_cert_file="c")) == (
         "ClientKeyFile and ClientCertFile must both be present or both absent: key: , cert: c]"
     )
-    assert refusal(replace(settings, allowed_cn="a", allowed_hostname="b")) == (
-        'AllowedCN and AllowedHostname are mutually exclusive (cn="a", hostname="b")'
+    assert refusal(replace(settings, allowed_cn="a,c", allowed_hostname="b")) == (
+        'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "c"], hostnames=["b"])'
     )
 
 

@@ -44,6 +44,13 @@ def side(authority: Authority, name: str, **made: object) -> TlsSettings:
         ({"allowed_cn": "a"}, {"common_name": "b", "hosts": ("a",)}, False),
         ({"allowed_hostname": "a.example"}, {"hosts": ("*.example",)}, True),
         ({"allowed_hostname": "a.example"}, {"common_name": "a.example", "hosts": ()}, False),
+        ({"allowed_cn": "a,b"}, {"common_name": "a"}, True),
+        ({"allowed_cn": "a,b"}, {"common_name": "b"}, True),
+        ({"allowed_cn": "a,b"}, {"common_name": "a,b"}, False),
+        ({"allowed_cn": ("a,b",)}, {"common_name": "a,b"}, True),
+        ({"allowed_cn": ("a,b",)}, {"common_name": "a"}, False),
+        ({"allowed_hostname": "a.example,b.example"}, {"hosts": ("b.example",)}, True),
+        ({"allowed_hostname": "a.example,b.example"}, {"hosts": ("c.example",)}, False),
     ],
 )
 def test_allowed_names(tmp_path: Path, changes: dict[str, str], made: dict[str, object], expected: bool) -> None:
