@@ -14,6 +14,7 @@ from etcdkit.base.errors import EmptyKey
 from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.grpc import Call
 from etcdkit.transport.http2 import _nghttp2 as h2
+from tests.unit.transport import wire
 from tests.unit.transport.pair import Pair, Recorder
 
 
@@ -116,6 +117,49 @@ def test_cancelled_call_takes_its_answer_silently_and_frees_its_slot() -> None:
     waiting[0].respond(b"too late")
     assert pair.server.running == 0
     assert pair.methods[b"/s/Unary"].handled == {1: 1}
+
+
+@pytest.mark.parametrize("has_ended", [False, True], ids=["open", "the reset crosses its end"])
+def test_answered_streams_may_be_reset_without_limit(has_ended: bool) -> None:
+    """Go's client ends each KeepAliveOnce and each watch like this. 6,000 is beyond nghttp2's own limit, too."""
+    server = Recorder()
+    pair = Pair(stream=server.opened)
+    for _ in range(6000):
+        stream = pair.start(None, b"/s/Stream")
+        pair.exchange()
+        server.call.write(b"answer")
+        pair.exchange()
+        if has_ended:
+            stream.finish()
+            pair.exchange()
+            server.call.finish()
+            pair.server_endpoint.flush()
+            assert pair.server.open_streams == 0
+        stream.reset()
+        pair.exchange()
+
+    assert pair.server.alive
+
+
+def test_responses_to_other_calls_do_not_pay_for_rapid_resets() -> None:
+    pair = Pair(unary=lambda call: call.respond(b"") if call.message else None)
+    for _ in range(20_000):
+        pair.unary(b"answer this")
+        pair.unary(b"").reset()
+        pair.exchange()
+        if not pair.server.alive:
+            break
+
+    assert pair.server.last_error == "too many resets"
+
+
+def test_resets_of_a_closed_stream_are_limited() -> None:
+    pair = Pair(unary=lambda call: call.respond(b""))
+    call = pair.unary(b"x")
+
+    pair.server.data_received(wire.frame(wire.RST_STREAM, 0, call.id, bytes(4)) * 5000)
+
+    assert pair.server.last_error == "too many resets"
 
 
 def test_dropping_a_cancelled_call_frees_its_slot_too() -> None:

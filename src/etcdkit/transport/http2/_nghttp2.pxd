@@ -105,6 +105,7 @@ cdef class Stream:
     cdef object outbox                     # deque of messages behind `chunk`
     cdef readonly size_t queued_bytes      # all message bytes not yet given to nghttp2
     cdef bint deferred, finishing, started, above_mark
+    cdef bint head_sent                    # the response's HEADERS have left
     cdef bytes trailer_status, trailer_message
     # Life cycle.
     cdef uint32_t events
@@ -199,6 +200,7 @@ cdef class Session:
     cdef uint64_t swept_reads, swept_data_frames
     cdef double made_at, last_read, last_progress, headers_at, ping_sent_at, closing_at
     cdef double glitch_tokens, glitch_at, reset_tokens, reset_at
+    cdef uint64_t free_resets              # responses begun, less the resets that they allowed
     cdef double last_ping_at
     cdef int ping_strikes
     cdef bint ping_forgiven
@@ -219,7 +221,7 @@ cdef class Session:
     cdef void glitch(self, double cost)
     cdef void terminate(self, uint32_t error, bytes debug)
     cdef void ping_received(self)
-    cdef void reset_received(self)
+    cdef void reset_received(self, Stream call)
     cdef void mark_dirty(self)
     cdef void wake_dispatch(self)
     cdef dispatch(self)

@@ -25,7 +25,7 @@ Time is limited, too: the data of one read is parsed, and its calls dispatched, 
 the loop's next turn, and nothing more is read from that connection until then.
 
 Misbehaviour of a peer costs tokens of one bucket ("glitches"); an empty bucket ends the connection with
-GOAWAY(ENHANCE_YOUR_CALM). Resets by the client have a bucket of their own (1000 + 33/s).
+GOAWAY(ENHANCE_YOUR_CALM). Resets of calls that got no response have a bucket of their own (1000 + 33/s).
 
 It holds no etcd logic: texts and codes of refused calls are decided by `hooks` (see `grpc/server.py`).
 """
@@ -153,6 +153,8 @@ cdef enum:
 # nghttp2's defaults: resets by the client, as a burst and per second.
 cdef uint64_t RESET_BURST = 1000
 cdef uint64_t RESET_RATE = 33
+# More than a connection has stream ids.
+cdef uint64_t RESETS_UNLIMITED = 4_000_000_000
 # grpc-go: pings allowed in excess of the policy before the connection is ended.
 cdef int PING_STRIKES_MAX = 2
 # grpc-go: without open streams, pings must be this far apart.

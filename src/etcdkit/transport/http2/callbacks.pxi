@@ -61,7 +61,7 @@ cdef int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noe
             session.ping_received()
     elif kind == RST_STREAM:
         if session.endpoint.server:
-            session.reset_received()
+            session.reset_received(session.find(frame.hd.stream_id))
     elif kind == SETTINGS:
         session.settings_received = True
         if not frame.hd.flags & FLAG_ACK:
@@ -164,11 +164,14 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
     elif frame.hd.type == HEADERS:
         session.ping_forgiven = True
-        if session.endpoint.server and frame.hd.flags & FLAG_END_STREAM:
+        call = session.find(frame.hd.stream_id) if session.endpoint.server else None
+        if call is not None:
+            if not call.head_sent:
+                call.head_sent = True
+                session.free_resets += 1
             # The response is complete before the request: tell the client not to send the rest. Any earlier, the reset would
             # overtake the HEADERS.
-            call = session.find(frame.hd.stream_id)
-            if call is not None and not call.remote_ended:
+            if frame.hd.flags & FLAG_END_STREAM and not call.remote_ended:
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
     elif frame.hd.type == GOAWAY:
         session.parted = session.doomed
@@ -288,8 +291,8 @@ cdef int make_options() except -1:
         nghttp2_option_set_max_outbound_ack(option, 1000)
         nghttp2_option_set_max_settings(option, 32)
         nghttp2_option_set_max_continuations(option, 16)
-        # Second line of defence: Session.reset_received acts first, with ENHANCE_YOUR_CALM instead of nghttp2's INTERNAL_ERROR.
-        nghttp2_option_set_stream_reset_rate_limit(option, 4 * RESET_BURST, 4 * RESET_RATE)
+        # nghttp2's own limit counts every reset, also those of answered streams. Session.reset_received takes its place.
+        nghttp2_option_set_stream_reset_rate_limit(option, RESETS_UNLIMITED, RESETS_UNLIMITED)
         # Needed so that frames of unknown types reach on_begin_frame.
         for kind in range(CONTINUATION + 1, 256):
             nghttp2_option_set_user_recv_extension_type(option, kind)

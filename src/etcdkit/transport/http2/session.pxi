@@ -336,9 +336,17 @@ cdef class Session:
             self.last_error = "too many protocol offences"
             self.terminate(ENHANCE_YOUR_CALM, b"")
 
-    cdef void reset_received(self):
-        """Limit rapid resets (CVE-2023-44487): cancelling a call is allowed, but only at a limited rate."""
-        cdef double now = monotonic()
+    cdef void reset_received(self, Stream call):
+        """Limit rapid resets (CVE-2023-44487): calls without a response may be cancelled only at a limited rate.
+
+        Each response allows one reset, which is how clients end a watch or a keep-alive. That reset may cross the end of
+        the stream on the wire: then `call` is None.
+        """
+        cdef double now
+        if self.free_resets and (call is None or call.head_sent):
+            self.free_resets -= 1
+            return
+        now = monotonic()
         self.reset_tokens = min(<double>RESET_BURST, self.reset_tokens + (now - self.reset_at) * RESET_RATE) - 1
         self.reset_at = now
         if self.reset_tokens < 0:
