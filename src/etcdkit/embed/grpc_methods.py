@@ -143,7 +143,7 @@ def _add_interceptors(server: Server, methods: Methods, authenticator: Authentic
     """Install the interceptors that are needed now, and again when the member's status changes."""
     auth = server.auth
     user_check = AuthInterceptor(auth, authenticator, progress=server.raft, reader=server.service, tasks=tasks)
-    interceptors = Interceptors(methods, server.raft, user_check)
+    interceptors = Interceptors(methods, server.raft, user_check, server.replay)
     interceptors.refresh()
     return interceptors
 

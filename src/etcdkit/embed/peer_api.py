@@ -29,6 +29,14 @@ def build_peer_api(server: Server) -> ASGIApp:
         await server.service.wait_linearizable()
         return bool(server.membership.downgrade_target)
 
+    async def list_members() -> Sequence[dict[str, object]]:
+        await server.replay.wait_ended()
+        return _records(server.membership.get_members())
+
+    def cluster_version() -> str:
+        version = "" if server.replay.is_running else server.membership.version
+        return version or CLUSTER_VERSION_UNKNOWN
+
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
@@ -38,9 +46,9 @@ def build_peer_api(server: Server) -> ASGIApp:
         is_downgrading=is_downgrading,
     )
     return build_peer_app(
-        lambda: server.membership.version or CLUSTER_VERSION_UNKNOWN,
+        cluster_version,
         format_id(server.cluster_id),
-        lambda: _records(server.membership.get_members()),
+        list_members,
         [*lease_routes(server.leases.primary), *member_routes(handlers, server.log)],
     )
 

@@ -23,7 +23,7 @@ import asyncio
 from typing import Final
 
 from etcdkit.base.ids import RequestIdGenerator, format_id
-from etcdkit.base.invariant import MemberRemoved
+from etcdkit.base.invariant import InvariantError, MemberRemoved
 from etcdkit.base.log import log_error, log_info, log_warn, named
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import Entry
@@ -47,6 +47,7 @@ from etcdkit.server.membership.removals import Removals
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.periodic import PeriodicTasks
+from etcdkit.server.replay import LogReplay
 from etcdkit.server.requests.apply_times import ApplyTimes
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.requests.password_hashing import PasswordHasher
@@ -124,6 +125,9 @@ class Server:
     def _build_consensus(self) -> None:
         environment, settings, recovered = self.environment, self.settings, self.recovered
         applied_index = recovered.snapshot.index
+        if recovered.hard_state.commit < self.backend.consistent_index:
+            raise InvariantError(f"the replay would end before the store's index {self.backend.consistent_index}")
+        self.replay = LogReplay(applied_index=applied_index, last_index=recovered.hard_state.commit)
         raft_storage = recovered.make_raft_storage()
         self._is_only_voter = recovered.is_alone
         recovered.entries = []  # the raft storage has them, until it compacts the log
@@ -203,6 +207,7 @@ class Server:
             raft=self.raft,
             raft_storage=raft_storage,
             raft_loop=self.raft_loop,
+            replay=self.replay,
             network=self.peers.network,
             tasks=self.tasks,
             on_restored=self._on_restored,
@@ -302,7 +307,7 @@ class Server:
         self.raft_loop.start(self.service, self, self.peers.network, self.snapshots)
         self._periodic.every(self.settings.tick_seconds, self._tick, "heartbeat")
         self._periodic.every(SLOW_TASKS_SECONDS, self._run_slow_tasks, "timeouts and leases")
-        self._periodic.every(SYNC_SECONDS, self.v2_keys.propose_sync, "expired v2 keys")
+        self._periodic.every(SYNC_SECONDS, self._propose_v2_sync, "expired v2 keys")
         self._periodic.every(PURGE_SECONDS, self.snapshots.purge, "removal of old files")
         self.snapshots.purge()
         self.upkeep.start()
@@ -321,7 +326,7 @@ class Server:
 
     async def publish(self, client_urls: tuple[str, ...]) -> None:
         """Publish this member in the cluster. Raise the error that ended the member, if it ends before that."""
-        publishing = self.environment.loop.create_task(self.cluster.publish(self.settings.name, client_urls))
+        publishing = self.environment.loop.create_task(self._publish_after_replay(client_urls))
         self.fatal.add_done_callback(lambda _: publishing.cancel())
         try:
             await publishing
@@ -330,6 +335,10 @@ class Server:
                 raise self.fatal.result() from None
             raise
         self.cluster.start(self.tasks)
+
+    async def _publish_after_replay(self, client_urls: tuple[str, ...]) -> None:
+        await self.replay.wait_ended()
+        await self.cluster.publish(self.settings.name, client_urls)
 
     async def refuse_requests(self) -> None:
         """Let another member lead, and answer all waiting and new requests with an error: the member stops."""
@@ -382,6 +391,10 @@ class Server:
 
     def after_turn(self, applied_index: int) -> None:
         """All entries that can be applied now are applied: answer the requests and watches that wait for them."""
+        if self.replay.is_running and self.replay.maybe_end(applied_index):
+            self._listener.on_status_change()
+        if self.leases.waits_for_term and self.raft.applied_term == self.raft.term:
+            self.leases.start_expiry()
         self.service.answer_reads(applied_index)
         if self.store.record_changes:
             changes = self.store.take_changes()
@@ -446,6 +459,10 @@ class Server:
         # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
         self.raft_loop.expect_disk_stalls(self.snapshots.is_copying())
         self.raft_loop.tick()
+
+    def _propose_v2_sync(self) -> None:
+        if not self.replay.is_running:
+            self.v2_keys.propose_sync()
 
     def _run_slow_tasks(self) -> None:
         now = self.environment.loop.time()

@@ -7,7 +7,7 @@ Upstream: etcdserver/api/etcdhttp/peer.go.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
 
 from starlette.requests import Request
@@ -22,7 +22,7 @@ from etcdkit.api.ops.responses import json_response, members_response, only_get,
 def build_peer_app(
     cluster_version: Callable[[], str],
     cluster_id: str,
-    members: Callable[[], Sequence[dict[str, object]]],
+    members: Callable[[], Awaitable[Sequence[dict[str, object]]]],
     more_routes: Sequence[BaseRoute] = (),
 ) -> ASGIApp:
     """`members` returns each member as its JSON object; `more_routes` are the port's other endpoints."""
@@ -31,7 +31,7 @@ def build_peer_app(
         return only_get(request) or json_response(version_body(cluster_version()))
 
     async def list_members(request: Request) -> Response:
-        return only_get(request) or members_response(members(), cluster_id)
+        return only_get(request) or members_response(await members(), cluster_id)
 
     async def probing(request: Request) -> Response:
         now = datetime.now(UTC).isoformat().replace("+00:00", "Z")

@@ -175,8 +175,7 @@ def check_backend(recovered: Recovered, backend: Backend) -> None:
 def commit_applied(hard_state: HardState, consistent_index: int) -> HardState:
     """Return the hard state for raft's start. Applied entries were committed, even if the log does not show it yet.
 
-    So the first turn applies them to the membership and the v2 store, up to the backend's index. Before that, the three
-    have the state of different indexes, and no snapshot may be made of them.
+    So the replay (server.replay) brings the membership and the v2 store at least to the backend's index.
     """
     return HardState(hard_state.term, hard_state.vote, max(hard_state.commit, consistent_index))
 

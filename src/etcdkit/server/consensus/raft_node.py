@@ -63,6 +63,11 @@ class RaftNode:
         return self._raft.log.committed
 
     @property
+    def applied_term(self) -> int:
+        """The term of the last applied entry; 0 while a leader's snapshot waits to replace it."""
+        return self._raft.log.term_or_zero(self.applied_index)
+
+    @property
     def last_index(self) -> int:
         return self._storage.last_index()
 

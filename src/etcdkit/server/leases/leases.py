@@ -2,6 +2,9 @@
 
 Clients of a follower get their answers from the leader. Expired leases are revoked by entries in the log, which the
 leader proposes after a leadership check: there may be a new leader by now.
+
+The time of leases starts when a new leader has applied the first entry of its term. Before that it has older entries
+to apply, perhaps for many seconds, and cannot renew a lease.
 """
 
 from __future__ import annotations
@@ -65,12 +68,16 @@ class Leases:
         self.renewer = ForwardingRenewer(leader, self.primary, forwarding, tasks)
         self._pacer = RevokePacer(lessor)
         self.expired_total = 0
+        self.waits_for_term = False  # this member leads, and has not applied an entry of its term yet
 
     def on_leader_change(self, *, is_self: bool) -> None:
-        if is_self:
-            self._lessor.promote(self.clock(), self._election_timeout_seconds)
-        else:
-            self._lessor.demote()
+        self.waits_for_term = is_self
+        self._lessor.demote()
+
+    def start_expiry(self) -> None:
+        """This member leads, and has applied an entry of its term: from now on leases can be renewed, and expire."""
+        self.waits_for_term = False
+        self._lessor.promote(self.clock(), self._election_timeout_seconds)
 
     def end_expired(self) -> None:
         """Propose the revocation of expired leases, and checkpoints. Call it a few times a second."""

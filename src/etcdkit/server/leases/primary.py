@@ -34,7 +34,7 @@ class LeasePrimary:
 
     def can_answer_now(self) -> bool:
         """Return whether `renew_now` may be called."""
-        return self._apply_wait.is_done and self._leadership_check.is_confirmed()
+        return self._lessor.is_primary and self._apply_wait.is_done and self._leadership_check.is_confirmed()
 
     def renew_now(self, lease_id: int) -> int:
         """Renew a lease and return its TTL. Raise LeaseNotFound or NotPrimary."""

@@ -3,8 +3,8 @@
     raft's MsgSnap -> export (commit, child process) -> updated MsgSnap, bbolt file -> network -> result to raft
 
 The snapshot is newer than the one in raft's message: it has the state at the time of the export. Its index, term,
-configuration and v2 store are taken together, between two entries. The follower answers with the newer index, which
-raft accepts.
+configuration and v2 store are taken together, between two entries, and not before the replay of the log has ended. The
+follower answers with the newer index, which raft accepts.
 
 The log keeps its entries during the export, the transfer and the installation, so that the follower can continue with
 the log afterwards. Otherwise a follower of a large, busy store would need one snapshot after the other, for ever.
@@ -21,12 +21,13 @@ from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
 from etcdkit.base.ids import format_id
+from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.scratch import ScratchFolder
-from etcdkit.state.apply.applier import Applier
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs import JobError
@@ -65,8 +66,8 @@ class SnapshotSender:
         *,
         backend: Backend,
         v2store: V2Store,
-        applier: Applier,
         raft: RaftNode,
+        replay: LogReplay,
         transport: SnapshotTransport,
         report_failure: Callable[[int], None],
         scratch: ScratchFolder,
@@ -75,8 +76,8 @@ class SnapshotSender:
     ) -> None:
         self._backend = backend
         self._v2store = v2store
-        self._applier = applier
         self._raft = raft
+        self._replay = replay
         self._transport = transport
         self._report_failure = report_failure
         self._scratch = scratch
@@ -109,6 +110,7 @@ class SnapshotSender:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
         self.in_flight += 1
         try:
+            await self._replay.wait_ended()
             async with self._slots:
                 await self._send(message)
         finally:
@@ -134,9 +136,10 @@ class SnapshotSender:
 
         def take_moment() -> None:
             nonlocal moment
-            index, term = self._backend.consistent_index, self._applier.term
-            moment = self._v2store.begin_save()
-            message.snapshot = Snapshot(b"", index, term, self._raft.conf_state)
+            # A newer leader's snapshot has changed raft's configuration already, and the other parts not yet.
+            if not self._raft.has_snapshot_pending:
+                message.snapshot = self._describe_state()
+                moment = self._v2store.begin_save()
 
         job = self._backend.start_export(path, take_moment)
         try:
@@ -144,11 +147,23 @@ class SnapshotSender:
         except asyncio.CancelledError:
             job.cancel()
             raise
-        assert moment is not None and message.snapshot is not None
+        if moment is None:
+            raise JobError("this member is getting a snapshot itself")
+        assert message.snapshot is not None
         while not moment.step():
             await asyncio.sleep(0)
         message.snapshot.data = moment.data()
         return job.size
+
+    def _describe_state(self) -> Snapshot:
+        """Return index, term and configuration of the state. The v2 store is at raft's applied index, too."""
+        raft, index = self._raft, self._backend.consistent_index
+        if index != raft.applied_index or not raft.applied_term:
+            raise InvariantError(
+                f"a snapshot would have the store of index {index}, "
+                f"and the rest of index {raft.applied_index} in term {raft.applied_term}"
+            )
+        return Snapshot(b"", index, raft.applied_term, raft.conf_state)
 
     async def _carry(self, message: Message, path: Path, size_bytes: int) -> None:
         assert message.snapshot is not None

@@ -13,6 +13,7 @@ from etcdkit.server.consensus.effects import Write
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
+from etcdkit.server.replay import LogReplay
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.server.snapshot.install import SnapshotInstaller
@@ -36,20 +37,22 @@ class Snapshots:
         raft: RaftNode,
         raft_storage: MemoryStorage,
         raft_loop: RaftLoop,
+        replay: LogReplay,
         network: PeerNetwork,
         tasks: TaskOwner,
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
         self._state = state
+        self._replay = replay
         self._tasks = tasks
         self.installing = 0  # received snapshots that are being installed
         self.was_interrupted = False  # the member stops, and an installation was cancelled
         self._sender = SnapshotSender(
             backend=backend,
             v2store=state.v2store,
-            applier=state.applier,
             raft=raft,
+            replay=replay,
             transport=network,
             report_failure=lambda member_id: raft_loop.report_snapshot(member_id, False),
             scratch=environment.scratch,
@@ -96,6 +99,8 @@ class Snapshots:
 
     def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
         """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
+        if self._replay.is_running:
+            return
         self._creator.consider(applied_index, self._state.applier.term, conf_state)
         self._creator.poll()
 

@@ -64,8 +64,8 @@ class Leader:
         self.sender = SnapshotSender(
             backend=member.backend,
             v2store=member.state.v2store,
-            applier=member.state.applier,
             raft=member.raft,
+            replay=member.replay,
             transport=self.network,
             report_failure=self.failed.append,
             scratch=member.environment.scratch,

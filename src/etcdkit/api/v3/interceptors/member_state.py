@@ -1,6 +1,7 @@
-"""Interceptors for the member's state: learner, no leader, authentication on, failed.
+"""Interceptors for the member's state: replaying, learner, no leader, authentication on, failed.
 
     voter with a leader    all methods; no interceptor in front of the handlers
+    replaying its log      no method; only the peer port is open by then
     learner                only serializable ranges, Status, and snapshots
     no leader              calls that require a leader (metadata `hasleader: true`) get an error
     authentication on      the user of each call is found first (`auth`)
@@ -20,9 +21,10 @@ from typing import Any, Final
 from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.interceptors.auth import AuthInterceptor
-from etcdkit.base.errors import NoLeader, NotSupportedForLearner, Stopped
+from etcdkit.base.errors import NoLeader, NotCapable, NotSupportedForLearner, Stopped
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.replay import LogReplay
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
@@ -41,7 +43,9 @@ class Interceptors:
         methods: Mapping[bytes, UnaryMethod | StreamMethod],
         raft: RaftNode,
         auth: AuthInterceptor | None = None,
+        replay: LogReplay | None = None,
     ) -> None:
+        self._replay = replay
         self._raft = raft
         self._auth = auth
         self._methods = methods
@@ -49,9 +53,13 @@ class Interceptors:
         self._guards = (False, False)  # for the member's state, for authentication
         self._is_shut = False
 
+    @property
+    def _is_replaying(self) -> bool:
+        return self._replay is not None and self._replay.is_running
+
     def refresh(self) -> None:
         """Install or remove interceptors. Call it when the leader, this member's role or authentication may change."""
-        has_fault = self._raft.is_learner or not self._raft.leader_id
+        has_fault = self._is_replaying or self._raft.is_learner or not self._raft.leader_id
         guards = has_fault, self._auth is not None and self._auth.is_needed
         if guards == self._guards or self._is_shut:
             return
@@ -79,7 +87,9 @@ class Interceptors:
         return lambda call: self._handle(path, handler, call)
 
     def _handle(self, path: bytes, handler: Handler, call: Call) -> None:
-        if self._raft.is_learner and not _is_for_learners(path, call):
+        if self._is_replaying:
+            call.fail(NotCapable.code, NotCapable.text)
+        elif self._raft.is_learner and not _is_for_learners(path, call):
             call.fail(NotSupportedForLearner.code, NotSupportedForLearner.text)
         elif not self._raft.leader_id and call.metadata(b"hasleader") == b"true":
             call.fail(NoLeader.code, NoLeader.text)
@@ -87,6 +97,8 @@ class Interceptors:
             handler(call)
 
     def _open_stream(self, path: bytes, handler: Handler, call: Call) -> Any:
+        if self._is_replaying:
+            raise NotCapable
         if self._raft.is_learner and path != SNAPSHOT_PATH:
             raise NotSupportedForLearner
         return handler(call)  # streams check for a leader themselves, also later
