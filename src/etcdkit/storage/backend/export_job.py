@@ -110,7 +110,8 @@ class ExportJob:
         # The child must import the same sources, wherever the embedding program found them.
         sources = os.fspath(Path(etcdkit.__file__).resolve().parent.parent)
         path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
-        command = [sys.executable, "-m", "etcdkit.storage.bolt.export"]
+        # -P: no module of the working directory may replace one of ours, or of Python's.
+        command = [sys.executable, "-P", "-m", "etcdkit.storage.bolt.export"]
         streams = [self._target] if isinstance(self._target, int) else []
         arguments = [str(self._host.version.path), str(self.index), "stream" if streams else "file", str(self._target)]
         self._child = subprocess.Popen(
