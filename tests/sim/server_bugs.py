@@ -11,10 +11,12 @@ from etcdkit.base.errors import EtcdError, LeaseNotFound, NotLeader
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.effects import Write
 from etcdkit.server.leases.leadership_check import LeadershipCheck
+from etcdkit.server.leases.leases import Leases
 from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.server.leases.renewer import ForwardingRenewer
 from etcdkit.server.membership.peers import Peers
 from etcdkit.server.membership.reconfiguration import Reconfiguration
+from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
@@ -170,14 +172,32 @@ async def answer_before_apply(self: LeasePrimary) -> None:
     await self._leadership_check.wait_confirmed()
 
 
+def expire_from_election(self: Leases, *, is_self: bool) -> None:
+    """The time of leases runs while the new leader still applies older entries."""
+    self._lessor.demote()
+    if is_self:
+        self.start_expiry()
+
+
 # -- snapshots
+
+
+async def export_during_replay(self: SnapshotSender, message: Message) -> None:
+    """The store has its own index; term and v2 keys are those of the entry that was replayed last."""
+    raft = self._raft
+    self._describe_state = lambda: Snapshot(b"", self._backend.consistent_index, raft.applied_term, raft.conf_state)
+    self._replay = LogReplay(applied_index=0, last_index=0)
+    await right_send(self, message)
+
+
+right_send = SnapshotSender.send
 
 
 async def note_later_index(self: SnapshotSender, message: Message, path: Path) -> int:
     """The index is that of the end of the export, the database that of its beginning."""
     size_bytes = await right_export(self, message, path)
     assert message.snapshot is not None
-    index, term = self._backend.consistent_index, self._applier.term
+    index, term = self._backend.consistent_index, self._raft.applied_term
     message.snapshot = Snapshot(message.snapshot.data, index, term, self._raft.conf_state)
     return size_bytes
 
@@ -292,6 +312,12 @@ SERVER_BUGS: dict[str, Bug] = {
     ),
     "a renewal does not wait for entries": Bug(
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
+    ),
+    "leases expire while the leader replays its log": Bug(
+        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None
+    ),
+    "a snapshot is exported during the replay": Bug(
+        patch=Patch(SnapshotSender, "send", export_during_replay), world=None
     ),
     "a snapshot has the index of the end of its export": Bug(
         patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping

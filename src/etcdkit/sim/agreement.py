@@ -4,6 +4,7 @@
     leaders       a term has at most one leader                                    (election safety)
     entries       all members apply the same entry at an index                     (state machine safety)
     results       all members get the same result for an entry
+    snapshots     an installed one has the term and the v2 keys of its index
     new leader    has all entries that leaders of earlier terms committed          (leader completeness)
     commits       older entries are committed only with one of the leader's term   (raft paper, figure 8)
     WAL           holds no commit index that no leader committed: a restart applies up to it without asking
@@ -23,9 +24,11 @@ from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import MSG_VOTE_RESP
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.storage import MemoryStorage
-from etcdkit.sim.requests import OwnRequest, read_own_request
+from etcdkit.sim.requests import LeaseRevoke, OwnRequest, read_own_request
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
+
+V2Tree = dict[str, str | None]
 
 
 class SharedHistory:
@@ -41,6 +44,8 @@ class SharedHistory:
         self._committed: list[int] = [0]  # terms of the committed entries, by index
         self._committed_in: list[int] = [0]  # terms of the leaders that committed them. Invariant: never falls.
         self._answers: dict[int, tuple[int, bytes]] = {}  # index -> result of the state machine
+        self._v2_trees: list[V2Tree] = [{}]  # after each of `_entries`
+        self._term_applied_at: dict[int, float] = {}  # term -> when its leader first applied an entry of it
         self.authors: dict[int, int] = {}  # request id -> operation number
         # Request id, entry, and time of the first member that applied it; in log order.
         self._order: list[tuple[int, Entry, float]] = []
@@ -123,21 +128,47 @@ class SharedHistory:
                 f"{raft.id} leads term {raft.term} and committed {committed} of term {raft.log.term_or_zero(committed)}"
             )
 
-    def note_applied(self, member: int, entry: Entry, request_id: int, result: Result | None) -> None:
-        """Check an applied entry. `result` is None if it has none, as an entry that is replayed after a restart."""
+    def note_applied(
+        self, member: int, entry: Entry, request_id: int, result: Result | None, v2_tree: V2Tree | None = None
+    ) -> None:
+        """Check an applied entry.
+
+        `result` is None if it has none, as an entry that is replayed after a restart. `v2_tree` is None if the entry
+        cannot have changed it.
+        """
         index = entry.index
+        if self._leaders.get(entry.term, member) == member:  # a single member applies before it is noted as leader
+            self._term_applied_at.setdefault(entry.term, self._clock())
         if index < len(self._entries):
             if self._entries[index] != entry:
                 raise InvariantError(f"{member} applied {entry}, others {self._entries[index]}")
         elif index == len(self._entries):
             copy = Entry(entry.term, entry.index, entry.type, entry.data)
             self._entries.append(copy)
+            self._v2_trees.append(self._v2_trees[-1] if v2_tree is None else v2_tree)
             if entry.type == ENTRY_NORMAL and request_id:
                 self._order.append((request_id, copy, self._clock()))
         else:
             raise InvariantError(f"{member} applied entry {index} after {self.last_index}")
         if result is not None:
             self._note_answer(member, index, result)
+
+    def check_installed(self, member: int, index: int, term: int, v2_tree: V2Tree) -> None:
+        """Check the state that a member has from a snapshot."""
+        expected = self._entries[index].term, self._v2_trees[index]
+        if (term, v2_tree) != expected:
+            raise InvariantError(
+                f"{member} installed snapshot {index} with term and v2 keys {(term, v2_tree)} instead of {expected}"
+            )
+
+    def list_expiries(self) -> list[tuple[int, float]]:
+        """Return each lease that a leader ended, with the seconds for which that leader had been able to renew it."""
+        expiries = []
+        for request_id, entry, time in self._order:
+            own = None if request_id in self.authors else read_own_request(entry, time)
+            if own is not None and isinstance(own.request, LeaseRevoke):
+                expiries.append((own.request.lease, time - self._term_applied_at[entry.term]))
+        return expiries
 
     def _note_answer(self, member: int, index: int, result: Result) -> None:
         if isinstance(result, EtcdError):

@@ -6,44 +6,70 @@ from typing import Final
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.consensus.interfaces import EntryApplier
-from etcdkit.sim.agreement import SharedHistory
+from etcdkit.server.consensus.loop import APPLY_SECONDS_PER_TURN
+from etcdkit.sim.agreement import SharedHistory, V2Tree
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.state.apply.applier import Result
+from etcdkit.state.apply.v2_requests import V2Answer
+from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.store import KEYS_NAMESPACE
 
 # What an entry takes by the stopwatch: so long that a few of them fill a turn.
 ENTRY_SECONDS: Final = 0.001
+# The virtual time of one slice of applying, about as in production.
+SLICE_SECONDS: Final = 0.004
+# A slice of a slow replay takes at most this, so that the member still sends its heartbeats in time.
+SLOW_SLICE_SECONDS_MAX: Final = 0.08
 
 
 class ReportingApplier:
     """Implements `server.consensus.interfaces.EntryApplier`."""
 
-    def __init__(self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: VirtualBackend) -> None:
+    def __init__(
+        self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: VirtualBackend, v2store: V2Store
+    ) -> None:
+        self._v2store = v2store
         self._applier = applier
         self._history = history
         self._member_id = member_id
         self._backend = backend
         self.spent_seconds = 0.0
-        self.is_in_turn = False  # it was called in this turn
+        self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
+        self._slow_until_index = 0
+        self._slow_slice_seconds = 0.0
         # Entries that a single member applied before its WAL was synced: a power cut may still undo them.
-        self._unsynced: list[tuple[Entry, int, Result | None]] = []
+        self._unsynced: list[tuple[Entry, int, Result | None, V2Tree | None]] = []
+
+    def slow_down(self, entries: range, seconds: float) -> None:
+        """Let these entries take a turn each, and about `seconds` in all."""
+        if entries and seconds:
+            self._slow_until_index = entries[-1]
+            self._slow_slice_seconds = min(seconds / len(entries), SLOW_SLICE_SECONDS_MAX)
 
     def apply_entry(self, entry: Entry) -> tuple[int, Result | None] | None:
-        self.spent_seconds += ENTRY_SECONDS
-        self.is_in_turn = True
+        is_slow = entry.index <= self._slow_until_index
+        self.spent_seconds += ENTRY_SECONDS + is_slow * APPLY_SECONDS_PER_TURN
+        self.slice_seconds = self._slow_slice_seconds if is_slow else SLICE_SECONDS
         outcome = self._applier.apply_entry(entry)
         if outcome is None:
             return None
-        self._unsynced.append((entry, *outcome))
+        tree = read_v2_tree(self._v2store) if isinstance(outcome[1], V2Answer) else None
+        self._unsynced.append((entry, *outcome, tree))
         if not self._backend.is_wal_unsynced:
             self.report()
         return outcome
 
     def end_turn(self) -> None:
-        self.is_in_turn = False
+        self.slice_seconds = 0.0
         self.report()  # clients may have their results by now
 
     def report(self) -> None:
         """Report the applied entries: the WAL holds them durably now."""
         unsynced, self._unsynced = self._unsynced, []
-        for entry, request_id, result in unsynced:
-            self._history.note_applied(self._member_id, entry, request_id, result)
+        for entry, request_id, result, tree in unsynced:
+            self._history.note_applied(self._member_id, entry, request_id, result, tree)
+
+
+def read_v2_tree(v2store: V2Store) -> V2Tree:
+    """Return the values of the v2 keys by their names."""
+    return {path.rpartition("/")[2]: v2store.find_value(path) for path in v2store.list_children(KEYS_NAMESPACE)}

@@ -3,6 +3,7 @@
     kept       a lease whose grant or renewal was confirmed lives at least its TTL from the moment the client asked
     ended      once the revocation was confirmed, no renewal is
     known      a renewal is refused only if the lease was revoked, or its time was up
+    renewable  a leader ends a lease only if it has been able to renew it for a whole TTL
 
 The clocks of members differ, so the TTL is measured by the fastest one allowed. A leader that was replaced may renew
 for an election timeout more, by the slowest clock: see server.leases.leadership_check.
@@ -39,6 +40,18 @@ def check_leases(operations: Sequence[ClientOperation], expired_at: Mapping[int,
         if time is not None and time < expected:
             faults.append(f"expired at {time:.3f} instead of {expected:.3f} or later: {operation}")
     return faults + _find_forgotten(operations, confirmed, skew)
+
+
+def check_expiries(
+    operations: Sequence[ClientOperation], expiries: Sequence[tuple[int, float]], *, skew: float
+) -> list[str]:
+    """Return the faults. `expiries`: see `SharedHistory.list_expiries`."""
+    ttls = {op.request.lease: op.request.ttl for op in operations if isinstance(op.request, LeaseGrant)}
+    return [
+        f"lease {lease} with TTL {ttls[lease]} expired {seconds:.3f} s after its leader could first renew it"
+        for lease, seconds in expiries
+        if seconds < ttls[lease] / (1 + skew)
+    ]
 
 
 def _find_forgotten(

@@ -106,6 +106,9 @@ class SimulatedProcess:
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
         )
+        if settings.replay_seconds:
+            log = range(recovered.snapshot.index + 1, self.server.raft.last_index + 1)
+            self.server.applier.slow_down(log, settings.replay_seconds * self._rng.choice((0.0, 0.5, 1.0)))
         if context.faults.forgets_index:
             self.server.state.applier._consistent_index = recovered.snapshot.index
 

@@ -17,11 +17,12 @@ from typing import Final
 
 from etcdkit.pb import rpc_pb2
 from etcdkit.sim.agreement import check_logs_match
+from etcdkit.sim.applier import read_v2_tree
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.cluster import SimulatedCluster
 from etcdkit.sim.faults import NO_FAULTS, Faults
-from etcdkit.sim.lease_check import check_leases
+from etcdkit.sim.lease_check import check_expiries, check_leases
 from etcdkit.sim.linearizability import HistoryCheck
 from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
@@ -31,7 +32,6 @@ from etcdkit.sim.settings import Settings, choose_settings
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.watch_client import WatchClient
 from etcdkit.state.alarm import CORRUPT
-from etcdkit.state.v2store.store import KEYS_NAMESPACE
 
 # Time for the cluster to recover. Usually it takes one election. Without pre-vote, two voters whose clocks differ may
 # need many: each refused request for a vote delays the one that would be granted.
@@ -260,6 +260,7 @@ class Run:
         history = HistoryCheck(cluster.operations, kept_seconds=kept_seconds)
         faults = history.run(order)
         faults += check_leases(cluster.operations, history.expired_at, skew=self.settings.clock_skew)
+        faults += check_expiries(cluster.operations, cluster.history.list_expiries(), skew=self.settings.clock_skew)
         for watcher in cluster.watchers:
             faults += watcher.check(history.model)
         processes = list(cluster.running())
@@ -320,5 +321,5 @@ def _check_leases(process: SimulatedProcess, model: Model) -> list[str]:
 def _check_v2_tree(process: SimulatedProcess, model: Model) -> list[str]:
     v2store = process.server.state.v2store
     v2store.check_invariants()
-    tree = {path.rpartition("/")[2]: v2store.find_value(path) for path in v2store.list_children(KEYS_NAMESPACE)}
+    tree = read_v2_tree(v2store)
     return [] if tree == model.v2 else [f"{process.member_id} has the v2 tree {tree} instead of {model.v2}"]

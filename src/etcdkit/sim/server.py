@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
@@ -16,13 +16,10 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.compaction_policy import Compactor
-from etcdkit.sim.applier import ReportingApplier
+from etcdkit.sim.applier import ReportingApplier, read_v2_tree
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
-
-# The time of one slice of applying, about as in production.
-SLICE_SECONDS: Final = 0.004
 
 
 class SlowSlices:
@@ -33,7 +30,7 @@ class SlowSlices:
         self.time, self.call_later = loop.time, loop.call_later
 
     def call_soon(self, callback: Callable[..., object], *args: Any) -> Any:
-        return self.call_later(SLICE_SECONDS if self._applier.is_in_turn else 0.0, callback, *args)
+        return self.call_later(self._applier.slice_seconds, callback, *args)
 
 
 class FailedMember(Exception):
@@ -58,7 +55,9 @@ class ObservedServer(Server):
         self.raft_core = self.raft._raft
 
     def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
-        self.applier = ReportingApplier(applier, self._context.history, self.member_id, as_any(self.backend))
+        self.applier = ReportingApplier(
+            applier, self._context.history, self.member_id, as_any(self.backend), self.state.v2store
+        )
         return super()._build_raft_loop(as_any(SlowSlices(as_any(loop), self.applier)), self.applier)
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
@@ -83,7 +82,10 @@ class ObservedServer(Server):
 
     def _on_restored(self) -> None:
         super()._on_restored()
-        self._context.trace.add(self.member_id, "install", f"snapshot {self.state.applier.consistent_index}")
+        applier = self.state.applier
+        self._context.trace.add(self.member_id, "install", f"snapshot {applier.consistent_index}")
+        tree = read_v2_tree(self.state.v2store)
+        self._context.history.check_installed(self.member_id, applier.consistent_index, applier.term, tree)
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         super().on_leader_change(leader_id, is_self=is_self)

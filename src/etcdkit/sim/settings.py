@@ -79,6 +79,7 @@ class Settings:
     has_quick_elections: bool = False  # if the leader is cut off, another member stands for election at once
     lease_checkpoints: bool = False
     corruption_checks: bool = False
+    replay_seconds: float = 0.0  # the longest time that a process takes to apply the log that it finds at its start
 
 
 def choose_settings(rng: random.Random) -> Settings:
@@ -131,4 +132,5 @@ def choose_settings(rng: random.Random) -> Settings:
         corruption_checks=rng.random() < 0.5,
         has_lease_keepers=rng.random() < 0.5,
         has_quick_elections=rng.random() < 0.3,
+        replay_seconds=rng.choice((0.0, 0.0, 3.0, 8.0)),
     )

@@ -8,8 +8,8 @@ from typing import Final
 
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.server import Server
+from etcdkit.sim.applier import SLICE_SECONDS
 from etcdkit.sim.clock import ProcessLoop
-from etcdkit.sim.server import SLICE_SECONDS
 from etcdkit.state.watch.response import Fanout
 
 # Longest pause between two steps for unsynced watchers.

@@ -9,6 +9,7 @@ from etcdkit.sim.backend import Database, VirtualBackend
 from etcdkit.sim.clock import as_any
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.v2store import V2Store
 
 
 class StepApplier:
@@ -26,7 +27,7 @@ def make_applier() -> tuple[ReportingApplier, SharedHistory, VirtualBackend]:
     history = SharedHistory()
     history.authors = {71: 42}
     backend = VirtualBackend(Database(), interval_seconds=1.0, commit_seconds=0.0)
-    return ReportingApplier(as_any(StepApplier()), history, 1, backend), history, backend
+    return ReportingApplier(as_any(StepApplier()), history, 1, backend, V2Store()), history, backend
 
 
 def test_an_entry_is_reported_when_its_last_step_is_done() -> None:
