@@ -28,6 +28,7 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from etcdkit.state.mvcc.answer import Answer, run_steps
 from etcdkit.state.mvcc.deletion import Deletion
+from etcdkit.state.mvcc.holds import NO_HOLD
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.storage.backend import Backend
@@ -144,7 +145,8 @@ class StoreMachine(RuleBasedStateMachine):
     def begin_sliced_range(self, request: RangeRequest) -> None:
         requests.place_revision(request, self.mirror.current)
         expected = outcome_of(lambda: self.mirror.range(request))
-        revision = request.revision if request.revision > 0 else self.mirror.current
+        revision = request.revision if request.revision > 0 else NO_HOLD
+        self.end_sliced_read()
         self.sliced = (self.store.range_steps(request, slice_kvs=2), expected, revision)
         self.go_on_with_sliced_read(1)  # it begins with its first step
 
@@ -152,15 +154,15 @@ class StoreMachine(RuleBasedStateMachine):
     def begin_sliced_txn(self, request: TxnRequest) -> None:
         requests.place_revisions(request, self.mirror.current)
         expected = outcome_of(lambda: self.mirror.txn(request))
-        asked = [op.request_range.revision for op in (*request.success, *request.failure)]
-        revision = min([self.mirror.current, *(revision for revision in asked if revision > 0)])
+        revision = min([NO_HOLD, *named_revisions(request)])
+        self.end_sliced_read()
         self.sliced = (self.store.txn_steps(request, slice_kvs=1), expected, revision)
         self.go_on_with_sliced_read(1)
 
     @precondition(lambda self: self.sliced is not None)
     @rule(steps=st.integers(1, 30))
     def go_on_with_sliced_read(self, steps: int) -> None:
-        """What was begun at a revision is answered as of then, or with Compacted, never with a mixture."""
+        """What was begun at a revision is answered as of then. Only one that the request names can be compacted."""
         assert self.sliced is not None
         generator, expected, revision = self.sliced
         for _ in range(steps):
@@ -176,6 +178,15 @@ class StoreMachine(RuleBasedStateMachine):
                 continue
             self.sliced = None
             return
+
+    def end_sliced_read(self) -> None:
+        while self.sliced is not None:
+            self.go_on_with_sliced_read(1)
+
+    def run_compaction(self, batch: int) -> None:
+        while not self.store.compact_step(batch):
+            if self.sliced is not None:  # the removal may wait for it
+                self.go_on_with_sliced_read(1)
 
     # -- compaction, restart, hash
 
@@ -198,8 +209,7 @@ class StoreMachine(RuleBasedStateMachine):
 
     @rule()
     def finish_compaction(self) -> None:
-        while not self.store.compact_step(3):
-            pass
+        self.run_compaction(3)
         expected = [(event.disk_key(), event.disk_value()) for event in self.mirror.records()]
         assert self.backend.scan(KEY, b"", None) == expected
 
@@ -235,8 +245,7 @@ class StoreMachine(RuleBasedStateMachine):
         if revision < self.mirror.compacted:
             assert outcome_of(lambda: self.store.changes_between(revision, revision + 1)) == Compacted()
             return
-        while not self.store.compact_step():
-            pass
+        self.run_compaction(1000)
         expected = [event for event in self.mirror.records() if event.main >= revision]
         found: list[tuple[int, bytes, Message, bool]] = []
         end = self.mirror.current + 1
@@ -297,6 +306,12 @@ def outcome_of(ask: Callable[[], Any]) -> Any:
         return ask()
     except EtcdError as error:
         return error
+
+
+def named_revisions(request: TxnRequest) -> list[int]:
+    ops = [*request.success, *request.failure]
+    nested = [revision for op in ops if op.HasField("request_txn") for revision in named_revisions(op.request_txn)]
+    return nested + [op.request_range.revision for op in ops if op.request_range.revision]
 
 
 def is_fatal_to_others(request: TxnRequest) -> bool:

@@ -18,7 +18,7 @@ WALK_PAUSE_SECONDS: Final = 0.001
 
 
 class CompactionRunner:
-    """At most one compaction runs; if a newer one is requested, one run finishes both (see state.mvcc.compaction)."""
+    """At most one compaction runs; those that are requested meanwhile follow it (see state.mvcc.compaction)."""
 
     def __init__(
         self,

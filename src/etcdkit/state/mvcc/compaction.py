@@ -12,7 +12,8 @@ Rules
   * What a crash leaves in the backend is in the index again after the restart, and the next run removes it.
   * A step is bounded: a key with a million revisions takes many. The walk remembers its position. Keys that are added
     meanwhile have no records up to R.
-  * If a compaction is requested while another one runs, the walk starts again with the higher R: one run finishes both.
+  * The walk waits while reads or watchers hold a revision below R (holds.py).
+  * A run keeps its R, so it ends however often compactions come. One more run finishes all that came meanwhile.
   * If compactions are hashed (compaction_hashes.py), nothing is removed before the hash is complete.
   * A tombstone of exactly R stays (3.5.16 and newer), so that a watcher from R still gets the deletion.
 
@@ -47,6 +48,7 @@ class Compaction:
     __slots__ = (
         "_store",
         "_revision",
+        "_requested",
         "_bound",
         "_next_key",
         "_removed",
@@ -58,7 +60,8 @@ class Compaction:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._revision = -1
+        self._revision = -1  # of this run
+        self._requested = -1  # Invariant: at least `_revision`.
         self._bound = b""
         self._next_key = b""  # The walk continues here. Invariant: all keys below it are done.
         # Records that are no longer in the index, but still in the backend, by the number of their group.
@@ -72,11 +75,13 @@ class Compaction:
         """Store in the backend that compaction at `revision` is requested, after one at `previous`, and begin."""
         self.hashes.schedule(revision, previous)
         self._store.backend.put(META, SCHEDULED_COMPACT_REVISION, encode_revision(revision, 0))
-        self.resume(revision)
+        self._requested = revision
+        if not self.is_running:
+            self.resume(revision)
 
     def resume(self, revision: int) -> None:
         """Begin the walk; the backend has the request already."""
-        self._revision = revision
+        self._revision = self._requested = revision
         self._bound = bound_after(revision)
         self._next_key = b""
         self.is_running = self.is_walking = True
@@ -87,10 +92,10 @@ class Compaction:
             return True
         if self.hashes.are_due:
             self.hashes.step()
-        elif self.is_walking:
-            self._walk(batch)
-        else:
+        elif not self.is_walking:
             self._remove(batch)
+        elif self._revision <= min(self._store.holds.oldest, self._store.watch_hold):
+            self._walk(batch)
         return not self.is_running
 
     def _walk(self, batch: int) -> None:
@@ -127,4 +132,6 @@ class Compaction:
         if not self._groups:
             backend.put(META, FINISHED_COMPACT_REVISION, encode_revision(self._revision, 0))
             self.is_running = False
+            if self._requested > self._revision:
+                self.resume(self._requested)
         backend.end_batch()

@@ -4,7 +4,8 @@
 
 The hash at R is that of a history compacted at P, as a 3.5 member computes it during the removal: every record of (P,
 R] counts, and of the older ones those that are in force at R. After the removal it cannot be computed any more, so the
-last ten are kept, and HashKV at such an R returns one of them.
+last ten are kept, and HashKV at such an R returns one of them. It differs from HashKV before the compaction if no key
+exists at R: then no older record counts. Members up to 3.5.15 count them, but they drop the tombstones of R, too.
 
 Rules
   * While a hash is due, nothing is removed: it needs all of (P, R].
@@ -40,7 +41,7 @@ class CompactionHashes:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._due: deque[tuple[int, int]] = deque()  # (revision, previous). Invariant: at most DUE_MAX, ascending.
-        self._steps: Generator[None, None, int | None] | None = None  # of the oldest that is due
+        self._steps: Generator[None, None, int] | None = None  # of the oldest that is due
         self._kept: deque[KvHash] = deque(maxlen=KEPT_MAX)  # Invariant: ascending.
 
     def schedule(self, revision: int, previous: int) -> None:
@@ -55,7 +56,9 @@ class CompactionHashes:
         """Run one slice of the oldest hash that is due."""
         revision, previous = self._due[0]
         if self._steps is None:
-            self._steps = hash_history(self._store, revision, previous, SLICE_RECORDS, lambda: True)
+            self._steps = hash_history(
+                self._store, revision, compacted=previous, live_at=revision, slice_records=SLICE_RECORDS
+            )
         try:
             next(self._steps)
         except JobError:  # too many read transactions are open: this compaction has no hash, as after a restart

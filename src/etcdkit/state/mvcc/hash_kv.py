@@ -10,16 +10,15 @@ not newer than the compacted revision counts only if every member must have it, 
 
 At the revision of one of the last compactions, the answer is the hash that was made then (compaction_hashes.py).
 
-The hash is computed in slices. If a compaction comes meanwhile, it starts again: records that it counted may be gone.
+The hash is computed in slices. The caller holds the compacted revision: a later compaction removes nothing meanwhile.
 
 Upstream: mvcc/hash.go, mvcc/kvstore.go.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from dataclasses import dataclass
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import google_crc32c
@@ -60,37 +59,30 @@ def hash_steps(store: Store, revision: int, slice_records: int) -> Generator[Non
         return known
     current = store.current_revision
     asked = revision or current
-    while True:
-        compacted = store.compact_revision
-        if 0 < asked < compacted:
-            raise Compacted
-        if asked > current:
-            raise FutureRev
-        is_whole = partial(_is_compacted_at, store, compacted)
-        value = yield from hash_history(store, max(asked, 0), compacted, slice_records, is_whole)
-        if value is not None:
-            return KvHash(hash=value, hash_revision=asked, compact_revision=compacted, revision=current)
-
-
-def _is_compacted_at(store: Store, revision: int) -> bool:
-    return store.compact_revision == revision
+    compacted = store.compact_revision
+    if 0 < asked < compacted:
+        raise Compacted
+    if asked > current:
+        raise FutureRev
+    last = live_at = max(asked, 0)
+    if compacted > 0 and not (yield from _exists_any(store, bound_after(last))):
+        live_at = compacted
+    value = yield from hash_history(store, last, compacted=compacted, live_at=live_at, slice_records=slice_records)
+    store.check_not_compacted(compacted)  # a leader's snapshot may have replaced the history
+    return KvHash(hash=value, hash_revision=asked, compact_revision=compacted, revision=current)
 
 
 def hash_history(
-    store: Store, revision: int, compacted: int, slice_records: int, is_whole: Callable[[], bool]
-) -> Generator[None, None, int | None]:
-    """Return the hash of a history that is compacted at `compacted`; None if it was compacted again meanwhile."""
+    store: Store, revision: int, *, compacted: int, live_at: int, slice_records: int
+) -> Generator[None, None, int]:
+    """Return the hash up to `revision`. Of the records up to `compacted`, the puts in force at `live_at` count."""
     value = google_crc32c.value(NAMES[KEY])
-    live_bound = bound_after(revision)
-    if compacted > 0 and not (yield from _exists_any(store, live_bound)):
-        live_bound = bound_after(compacted)
+    live_bound = bound_after(live_at)
     newer_than_compacted = encode_revision(compacted + 1, 0)
     records = size = 0  # of this slice
     view = store.backend.open_view()
     try:
         for items in view.iterate(KEY, b"", encode_revision(revision + 1, 0), min(slice_records, CHUNK_RECORDS)):
-            if not is_whole():
-                return None
             records += len(items) or CHUNK_RECORDS
             if items and items[0][0] < newer_than_compacted:
                 records += LOOK_UP_COST * len(items)
@@ -107,7 +99,7 @@ def hash_history(
                 yield
     finally:
         view.close()
-    return int(value) if is_whole() else None
+    return int(value)
 
 
 def _exists_any(store: Store, bound: bytes) -> Generator[None, None, bool]:

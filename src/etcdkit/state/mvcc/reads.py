@@ -1,9 +1,10 @@
 """Range requests: finds and reads their records, in slices.
 
 A sliced range reads at the revision at which it began, whatever is written meanwhile; if compaction passes that
-revision, it fails with Compacted. The size of the values is known only when they have been read; so a range of few keys
-is tried at once, and started again in slices if it has read too much. While its revision is the newest one, the index
-answers without a search in histories. It counts without a walk, unless the revision is very old.
+revision, it fails with Compacted, unless the revision is held (holds.py). The size of the values is known only when
+they have been read; so a range of few keys is tried at once, and started again in slices if it has read too much. While
+its revision is the newest one, the index answers without a search in histories. It counts without a walk, unless the
+revision is very old.
 
 Upstream: mvcc/kvstore_txn.go, rangeKeys.
 """
@@ -13,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import FutureRev
+from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import Answer, run_steps
@@ -45,10 +46,10 @@ def count_seen(store: Store, request: RangeRequest) -> int:
     return known
 
 
-def range_if_small(store: Store, request: RangeRequest) -> Answer | None:
+def range_if_small(store: Store, request: RangeRequest, is_held: bool = False) -> Answer | None:
     """Answer a range of few keys at once; None if its values turn out to be too large for that."""
     current = store.visible_revision
-    revision = begin(store, request)
+    revision = begin(store, request, is_held)
     if request.count_only:
         count = run_steps(count_steps(store, request, revision, SLICE_KVS))
         return Answer(current, encode_tail(count, False))
@@ -62,10 +63,12 @@ def range_if_small(store: Store, request: RangeRequest) -> Answer | None:
     return Answer(current, content)
 
 
-def range_steps(store: Store, request: RangeRequest, slice_kvs: int) -> Generator[None, None, Answer]:
+def range_steps(
+    store: Store, request: RangeRequest, slice_kvs: int, is_held: bool = False
+) -> Generator[None, None, Answer]:
     """Answer a range, yielding between slices."""
     current = store.visible_revision
-    revision = begin(store, request)
+    revision = begin(store, request, is_held)
     if request.count_only:
         count = yield from count_steps(store, request, revision, slice_kvs)
         return Answer(current, encode_tail(count, False))
@@ -80,16 +83,22 @@ def range_steps(store: Store, request: RangeRequest, slice_kvs: int) -> Generato
     return Answer(current, content)
 
 
-def begin(store: Store, request: RangeRequest) -> int:
-    """Count a range and return the revision at which it reads. Raise FutureRev or Compacted."""
+def begin(store: Store, request: RangeRequest, is_held: bool = False) -> int:
+    """Count a range and return the revision at which it reads. Raise FutureRev or Compacted.
+
+    `is_held`: the revision in the request is not the client's, but the one that its transaction holds.
+    """
     store.counters.ranges += 1
     current = store.visible_revision
     revision = request.revision
     if revision > current:
         raise FutureRev
     if revision <= 0:
-        revision = current
-    store.check_not_compacted(revision)
+        return current
+    if is_held:
+        store.check_not_compacted(revision)
+    elif revision < store.compact_revision:
+        raise Compacted
     return revision
 
 

@@ -11,7 +11,7 @@ Rules
   * The state depends on the requests alone: no clock, no random, no order of sets.
   * A request is checked completely before its first write; so an error leaves nothing behind (etcd issue 18667).
   * Reads of more than LARGE_RANGE_KEYS, or of large values, are generators that yield between slices. They read at the
-    revision at which they began, and fail with Compacted if compaction passes it.
+    revision at which they began, and hold it (holds.py). Only a read that names its revision fails with Compacted.
 
 The caller ends entries (Backend.end_entry); the store never does.
 
@@ -37,6 +37,7 @@ from etcdkit.state.mvcc.counters import Counters
 from etcdkit.state.mvcc.deletion import Deletion
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_steps
 from etcdkit.state.mvcc.history import find_change, read_changes, read_slices
+from etcdkit.state.mvcc.holds import NO_HOLD, Holds
 from etcdkit.state.mvcc.index import Index, make_shards, shard_of
 from etcdkit.state.mvcc.key_history import PUT, TOMBSTONE, bound_after, disk_key, pack_record
 from etcdkit.state.mvcc.key_value import (
@@ -75,6 +76,8 @@ class Store:
         self.index = Index()
         self.current_revision = 1  # Main revision of the last finished write. Never goes down, not even by a crash.
         self.compact_revision = -1  # Reads below it are refused. -1: nothing was ever compacted.
+        self.holds = Holds()
+        self.watch_hold = NO_HOLD  # The history from here on stays, even if it is compacted. The watchers move it.
         self.record_changes = False  # Set while there are watchers, which take the changes.
         self.unsent_revisions = 0  # New large revisions whose events are still being encoded. The watchers count them.
         self.is_deleting = False  # The index has tombstones that readers must not see yet: see `deletion`.
@@ -131,7 +134,10 @@ class Store:
 
         If it writes, no other write may run meanwhile. Its ranges are not read unless the answer `is_awaited`.
         """
-        return txn_steps.run(self, request, slice_kvs or self.slice_kvs, is_awaited=is_awaited)
+        return self.holds.run(
+            lambda: self.current_revision,
+            lambda: txn_steps.run(self, request, slice_kvs or self.slice_kvs, is_awaited=is_awaited),
+        )
 
     def delete_keys_steps(self, keys: Iterable[bytes]) -> Generator[None, None, Answer]:
         """Delete those of `keys` that exist, sorted, in one revision, as `delete_range_steps`: to revoke a lease."""
@@ -156,7 +162,7 @@ class Store:
         """Answer a RangeRequest at once, however long it takes."""
         if not request.range_end and request.revision <= 0 and not has_options(request):
             return self.get(request.key)
-        return run_steps(self.range_steps(request))
+        return run_steps(reads.range_steps(self, request, SLICE_KVS))
 
     def is_large(self, request: RangeRequest) -> bool:
         """Return whether a range should be answered by `range_steps`, slice by slice."""
@@ -168,11 +174,11 @@ class Store:
 
     def range_steps(self, request: RangeRequest, slice_kvs: int = SLICE_KVS) -> Generator[None, None, Answer]:
         """Answer a RangeRequest, yielding between slices. Writes and compactions may happen meanwhile."""
-        return reads.range_steps(self, request, slice_kvs)
+        return self.holds.run(lambda: self.current_revision, lambda: reads.range_steps(self, request, slice_kvs))
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
         """Return the KeyValue of a key at `revision`; None if it did not exist then, or was compacted."""
-        if revision < self.compact_revision:
+        if revision < self.oldest_watchable:
             return None
         record = self.index.get_before(key, bound_after(revision))
         return None if record is None else self.backend.get(KEY, record)
@@ -192,6 +198,11 @@ class Store:
 
     # -- the history, for watchers
 
+    @property
+    def oldest_watchable(self) -> int:
+        """The revision from which existing watchers can get events."""
+        return min(self.watch_hold, self.compact_revision)
+
     def take_changes(self) -> list[Change]:
         """Return what was changed since the last call; recorded only while `record_changes` is set.
 
@@ -206,7 +217,8 @@ class Store:
         About `limit` changes at most; the changes of one revision stay together. Raise Compacted if part of the history
         is gone.
         """
-        self.check_not_compacted(start_revision)
+        if start_revision < self.oldest_watchable:
+            raise Compacted
         return read_changes(self.backend, start_revision, end_revision, limit)
 
     def is_large_revision(self, revision: int) -> bool:
@@ -216,7 +228,8 @@ class Store:
     def slices_of(self, revision: int) -> Iterator[list[Change]]:
         """Yield the changes of one revision. Raise Compacted if compaction passes it meanwhile."""
         yield from read_slices(self.backend, revision, self.slice_kvs)
-        self.check_not_compacted(revision)
+        if revision < self.oldest_watchable:
+            raise Compacted
 
     # -- compaction and hash
 
@@ -253,7 +266,7 @@ class Store:
 
     def hash_steps(self, revision: int = 0, slice_records: int = SLICE_RECORDS) -> Generator[None, None, KvHash]:
         """Return the hash of the history up to `revision`, yielding between slices."""
-        return hash_steps(self, revision, slice_records)
+        return self.holds.run(lambda: self.compact_revision, lambda: hash_steps(self, revision, slice_records))
 
     # -- restart
 
@@ -268,6 +281,8 @@ class Store:
         self.index.swap(restored.index)
         self.current_revision = restored.current_revision
         self.compact_revision = restored.compact_revision
+        self.holds.end_all()
+        self.watch_hold = max(self.watch_hold, self.compact_revision)
         self._lease_of = restored.lease_of
         self._changes = []
         self.is_deleting = False
@@ -387,5 +402,6 @@ class Store:
         return [key] if self.index.get(key) is not None else []
 
     def check_not_compacted(self, revision: int) -> None:
-        if revision < self.compact_revision:
+        """Raise Compacted if a read that has begun at `revision` cannot continue."""
+        if revision < self.compact_revision and revision not in self.holds:
             raise Compacted

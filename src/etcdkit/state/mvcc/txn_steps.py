@@ -5,7 +5,7 @@
 
 Rules
   * Everything is read at the revision at which the transaction began. If it writes, no other write may run until its
-    end: the caller makes later entries wait. If it only reads, others may write, and compaction may pass its revision.
+    end: the caller makes later entries wait. If it only reads, others may write and compact: its revision is held.
   * A transaction that fails leaves nothing behind. The backend gets nothing before the last slice; only large deletes
     begin earlier, after all reads, and readers do not see that (deletion.py).
   * A range sees the earlier writes of its own transaction, though they are not made yet: see `Draft`.
@@ -172,15 +172,16 @@ class _Reading:
 
     def _range_stored(self, request: RangeRequest) -> Generator[None, None, Content]:
         store = self._store
-        if request.revision <= 0 and store.current_revision != self.revision:  # others have written meanwhile
+        is_held = request.revision <= 0 and store.current_revision != self.revision  # others have written meanwhile
+        if is_held:
             pinned = RangeRequest()
             pinned.CopyFrom(request)
             pinned.revision = self.revision
             request = pinned
         seen = count_seen(store, request) if request.range_end else 1
-        answer = range_if_small(store, request) if seen <= self._slice_kvs else None
+        answer = range_if_small(store, request, is_held) if seen <= self._slice_kvs else None
         if answer is None:
-            answer = yield from range_steps(store, request, self._slice_kvs)
+            answer = yield from range_steps(store, request, self._slice_kvs, is_held)
         elif self._is_slice_full(seen, answer.size):
             yield
         return answer.content

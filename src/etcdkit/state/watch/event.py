@@ -38,9 +38,14 @@ class ChangeSource(Protocol):
 
     current_revision: int
     compact_revision: int
+    watch_hold: int  # the history from here on stays, even if it is compacted: see history_hold.py
     record_changes: bool  # set while there are watchers: only they need the changes
     slice_kvs: int  # a revision with more changes is large
     unsent_revisions: int  # while it is not 0, there is no compaction and no large deletion
+
+    @property
+    def oldest_watchable(self) -> int:
+        """The lower one of `compact_revision` and `watch_hold`."""
 
     def changes_between(self, start_revision: int, end_revision: int, limit: int = ...) -> tuple[Sequence[Change], int]:
         """Return about `limit` changes of [start, end), in whole revisions, and the revision to continue from."""

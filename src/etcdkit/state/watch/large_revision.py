@@ -4,7 +4,7 @@ A watcher gets all events of a revision at once, but to encode 100,000 of them t
 with equal keys and options has a response that grows, and that is sent after the last slice.
 
 Memory is bounded. The first group always gets its response. The others share a limit; a group that exceeds it is
-postponed, and needs another pass. Its watchers are unsynced until then, so a compaction may cancel them.
+postponed, and needs another pass. Its watchers are unsynced until then.
 """
 
 from __future__ import annotations

@@ -224,7 +224,7 @@ class UnsyncedWatchers:
             self._move_streams(batch, cursor)
 
     def _move_streams(self, batch: dict[Stream, None], cursor: int) -> None:
-        if not self._backlog.holds(cursor) and cursor < self._source.compact_revision:
+        if not self._backlog.holds(cursor) and cursor < self._source.oldest_watchable:
             for stream in batch:
                 self._cancel_attached(stream)
                 self._make_level(stream)
@@ -285,7 +285,7 @@ class UnsyncedWatchers:
             stream.waiting.append(watcher)
         elif watcher.cursor > self._delivery.revision:
             self._finish(watcher)
-        elif watcher.cursor < self._source.compact_revision:
+        elif watcher.cursor < self._source.oldest_watchable:
             stream.unsynced_count -= 1
             self._cancel_compacted(watcher)
         elif stream.outbox_bytes >= OUTBOX_BYTES_HIGH:

@@ -3,7 +3,8 @@
     open_stream, create, cancel, request_progress, close_stream   requests of clients
     notify(changes)      once per applied batch: the changes above `revision`, in order
     sync_step()          while `has_work`: one bounded step for slow streams and unsynced watchers
-    tick(now)            periodic progress notifications
+    on_compaction()      after notify, while the store is compacting: lets it remove what no watcher needs
+    tick(now)            periodic progress notifications, and the end of a compaction's wait
     take_output()        what to write to each stream; the caller then calls block() and unblock()
 
 etcd's guarantees for a watcher
@@ -33,6 +34,7 @@ from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, Delivery
 from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, PREV_KV, ChangeSource
 from etcdkit.state.watch.future import FutureWatchers
+from etcdkit.state.watch.history_hold import HistoryHold
 from etcdkit.state.watch.progress import ProgressNotifier
 from etcdkit.state.watch.range_tree import OPEN_END
 from etcdkit.state.watch.response import CANCELED, CREATED, NO_WATCHER_FIELD, Item, encode_id_field, encode_reason
@@ -44,6 +46,8 @@ from etcdkit.state.watch.watcher_group import WatcherGroup
 RANGE_IS_EMPTY: Final = "mvcc: watcher range is empty"
 ID_IS_TAKEN: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 REVISION_IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
+# The cursor of a watcher that starts at a compacted revision: below all history, also what is held for other watchers.
+COMPACTED_CURSOR: Final = -2
 
 
 class WatchableStore:
@@ -78,6 +82,7 @@ class WatchableStore:
         self._watcher_count = 0
         self._has_widest_gone = False
         self._future = FutureWatchers()
+        self._hold = HistoryHold(source)
         self._delivery.revision = source.current_revision
 
     # -- state
@@ -178,7 +183,8 @@ class WatchableStore:
             self._add(watcher)
             data = self._delivery.header() + watcher.id_field + CREATED
             self._delivery.put(stream, data, len(data))
-            self._place(watcher, request.start_revision or self.revision + 1)
+            is_compacted = 0 < request.start_revision < self._source.compact_revision
+            self._place(watcher, COMPACTED_CURSOR if is_compacted else request.start_revision or self.revision + 1)
 
     def refuse(self, stream_id: int, reason: str) -> None:
         """Respond to a create request that is not permitted."""
@@ -267,14 +273,21 @@ class WatchableStore:
                 watcher.state = GONE
             stream.unsynced_count = 0
         self._future.clear()
+        if not self.is_idle:
+            self._hold.begin()
         self._delivery.revision = self._source.current_revision
         self._catch_up.start_over(streams)
         for watcher, cursor in stood:
             self._place_detached(watcher, cursor)
 
+    def on_compaction(self) -> None:
+        """Let the store remove compacted revisions at once, unless watchers still need them."""
+        self._hold.on_compaction(self._streams.values())
+
     def tick(self, now: float) -> None:
-        """Send the progress notifications that are due."""
+        """Send the progress notifications that are due, and let the store remove what the watchers have received."""
         self._progress.tick(now)
+        self._hold.tick(now, self._streams.values())
         if self._has_widest_gone:
             # Here and not in `close_stream`: one connection may close ten thousand streams at once.
             self._has_widest_gone = False
@@ -333,7 +346,11 @@ class WatchableStore:
             self._progress.add(watcher)
 
     def _count_watchers(self, change: int) -> None:
+        if change > 0 and self.is_idle:
+            self._hold.begin()
         self._watcher_count += change
+        if self.is_idle:
+            self._hold.end()
         self._source.record_changes = self._watcher_count > 0
 
     def _place(self, watcher: Watcher, cursor: int) -> None:

@@ -128,3 +128,15 @@ def test_a_compaction_that_a_restart_resumes_has_none(tmp_path: Path) -> None:
         finish_compaction(store)
 
         assert store.compaction.hashes.list_newest_first() == []
+
+
+def test_if_no_key_is_left_no_older_record_counts(tmp_path: Path) -> None:
+    """The number is that of a running 3.5.36."""
+    with open_store(tmp_path) as store:
+        store.are_compactions_hashed = True
+        store.put(b"a", b"1")
+        store.compact(store.put(b"b", b"1").revision)
+        store.compact(store.apply_delete_range(DeleteRangeRequest(key=b"\0", range_end=b"\0")).revision)
+        finish_compaction(store)
+
+        assert store.hash_kv(4).hash == 842926332

@@ -56,14 +56,18 @@ def test_how_far_the_removal_has_come_makes_no_difference(tmp_path: Path) -> Non
         assert len(hashes) == 1
 
 
-def test_a_hash_that_compaction_overtakes_starts_anew(tmp_path: Path) -> None:
+def test_a_hash_is_that_of_its_beginning_although_a_compaction_comes(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         for _ in range(3):
             for number in range(6):
                 store.put(b"%d" % number, b"")
+        store.compact(9)
+        expected = store.hash_kv()
         steps = store.hash_steps(slice_records=2)
         next(steps)
-        store.compact(12)
-        finish_compaction(store)
+        store.compact(store.put(b"0", b"").revision)
+        for _ in range(100):
+            store.compact_step()
 
-        assert run_steps(steps) == store.hash_kv()
+        assert run_steps(steps) == expected
+        finish_compaction(store)

@@ -1,4 +1,4 @@
-"""Reads in slices: if compaction passes their revision, they fail. They never return a part of the answer."""
+"""Reads in slices: if compaction passes the revision that they name, they fail. They never return a part."""
 
 from __future__ import annotations
 
@@ -8,16 +8,15 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.errors import Compacted
-from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, RangeRequest, TxnRequest
+from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest
 from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store
+from tests.unit.state.mvcc.store_on_disk import open_store
 
 KEYS = 2500
 READS: dict[str, Callable[[Store], Iterator[object]]] = {
     "count": lambda store: store.range_steps(RangeRequest(key=b"0", range_end=b"1", count_only=True, revision=KEYS)),
     "stream": lambda store: chunk_steps(store, RangeRequest(key=b"0", range_end=b"1", revision=2)),
-    "compare": lambda store: store.txn_steps(TxnRequest(compare=[Compare(key=b"0", range_end=b"1", version=1)])),
 }
 
 
@@ -32,7 +31,8 @@ def test_all_remaining_keys_are_compacted_between_two_slices(tmp_path: Path, nam
         next(steps)
         store.apply_delete_range(DeleteRangeRequest(key=b"0", range_end=b"1"))
         store.compact(store.put(b"other", b"").revision)
-        finish_compaction(store)
+        for _ in range(100):
+            store.compact_step()
 
         with pytest.raises(Compacted):
             list(steps)

@@ -113,9 +113,11 @@ def test_a_transaction_that_only_reads_is_of_one_revision(tmp_path: Path) -> Non
             run_steps(late)
 
 
-def test_compaction_overtakes_a_transaction_that_only_reads(tmp_path: Path) -> None:
+def test_compaction_overtakes_a_transaction_that_names_its_revision(tmp_path: Path) -> None:
     with filled_store(tmp_path) as store:
-        steps = store.txn_steps(TxnRequest(success=[ALL, ALL]), slice_kvs=1)
+        request = TxnRequest(success=[ALL, ALL])
+        request.success[1].request_range.revision = store.current_revision
+        steps = store.txn_steps(request, slice_kvs=1)
         next(steps)
         store.put(b"a", b"")
         store.compact(store.current_revision)

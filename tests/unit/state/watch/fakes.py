@@ -8,7 +8,9 @@ from collections.abc import Iterator, Sequence
 from etcdkit.base.errors import Compacted
 from etcdkit.pb import kv_pb2, rpc_pb2
 from etcdkit.state.mvcc.change import Change
+from etcdkit.state.mvcc.holds import NO_HOLD
 from etcdkit.state.mvcc.range_query import SLICE_KVS
+from etcdkit.state.watch.history_hold import WAIT_SECONDS_MAX
 from etcdkit.state.watch.watchable_store import WatchableStore
 
 CLUSTER_ID, MEMBER_ID, TERM = 0xC1, 0xA1, 7
@@ -21,6 +23,7 @@ class FakeStore:
     def __init__(self) -> None:
         self.current_revision = 1
         self.compact_revision = -1
+        self.watch_hold = NO_HOLD
         self.record_changes = False
         self.unsent_revisions = 0
         self.slice_kvs = SLICE_KVS
@@ -28,6 +31,10 @@ class FakeStore:
         self.pending: list[Change] = []
         self.kvs: dict[bytes, list[tuple[int, kv_pb2.KeyValue | None]]] = {}
         self.reads = 0  # calls of changes_between
+
+    @property
+    def oldest_watchable(self) -> int:
+        return min(self.watch_hold, self.compact_revision)
 
     def write(self, puts: dict[bytes, bytes], deletes: Sequence[bytes] = ()) -> None:
         """One revision."""
@@ -60,7 +67,7 @@ class FakeStore:
         return None
 
     def changes_between(self, start_revision: int, end_revision: int, limit: int = 1000) -> tuple[list[Change], int]:
-        assert self.compact_revision <= start_revision < end_revision <= self.current_revision + 1
+        assert self.oldest_watchable <= start_revision < end_revision <= self.current_revision + 1
         self.reads += 1
         changes = [change for change in self.history if start_revision <= change.revision < end_revision]
         if len(changes) <= limit:
@@ -76,12 +83,12 @@ class FakeStore:
     def slices_of(self, revision: int) -> Iterator[list[Change]]:
         changes = [change for change in self.history if change.revision == revision]
         for at in range(0, len(changes), self.slice_kvs):
-            if revision < self.compact_revision:
+            if revision < self.oldest_watchable:
                 raise Compacted
             yield changes[at : at + self.slice_kvs]
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
-        if revision < self.compact_revision:
+        if revision < self.oldest_watchable:
             return None
         kv = self.kv_at(key, revision)
         return None if kv is None else kv.SerializeToString()
@@ -117,6 +124,7 @@ class Harness:
             random=random.Random(1),
             get_term=lambda: TERM,
         )
+        self.now = 0.0
         self.told: dict[int, list[rpc_pb2.WatchResponse]] = {}
 
     def open(self) -> int:
@@ -129,6 +137,17 @@ class Harness:
 
     def notify(self) -> None:
         self.watches.notify(self.store.take_changes())
+
+    def compact(self, revision: int) -> None:
+        self.notify()
+        self.store.compact_revision = revision
+        self.watches.on_compaction()
+
+    def pass_time(self, seconds: float = WAIT_SECONDS_MAX) -> None:
+        """By default so much that a compaction stops waiting for watchers."""
+        self.watches.tick(self.now)
+        self.now += seconds
+        self.watches.tick(self.now)
 
     def take(self) -> None:
         """Take the output; no client is slow."""

@@ -81,3 +81,29 @@ def test_deletions_and_a_compaction_in_a_row_cost_a_watcher_nothing(tmp_path: Pa
             assert member.store.compact_revision == KEYS + 4
 
     run(scenario())
+
+
+def test_a_compaction_waits_for_a_watcher_whose_response_is_postponed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(delivery, "JOINED_BYTES_MAX", 0)
+
+    async def scenario() -> None:
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            await member.put(KEYS)
+            stream = member.watches.open_stream()
+            for end in (b"l", b"m", b"n"):
+                member.watches.create(stream, WatchCreateRequest(key=b"k", range_end=end, prev_kv=True))
+            member.propose(kinds.DELETE_RANGE, DeleteRangeRequest(key=b"k", range_end=b"l"))
+            member.propose(kinds.PUT, PutRequest(key=b"x"))
+            member.propose(kinds.COMPACTION, CompactionRequest(revision=KEYS + 3))
+
+            responses, _ = await take_events(member)
+
+            assert [[e.prev_kv.value for e in response.events] for response in responses] == [[b"v"] * KEYS] * 3
+            member.watches.tick(0.0)
+            await member.upkeep.compactions.wait_finished()
+            assert member.store.counters.compacted_keys == 2 * KEYS
+
+    run(scenario())

@@ -75,8 +75,9 @@ class Model:
 
     def compact(self, back: int) -> None:
         store = self.harness.store
-        self.harness.notify()
-        store.compact_revision = max(store.compact_revision, store.current_revision - back)
+        self.harness.compact(max(store.compact_revision, store.current_revision - back))
+        if back % 2:
+            self.harness.pass_time()
 
     def open(self) -> None:
         self.watches[self.harness.open()] = {}

@@ -195,7 +195,7 @@ def test_filters_and_previous_values() -> None:
     live = harness.lines(stream)[3:]
     assert sorted(live) == ["rev=5 w0 delete:a@4(1)", "rev=5 w1 put:a=1@3(0) put:a=2@5"]
 
-    harness.store.compact_revision = 3
+    harness.compact(3)
     harness.create(stream, prev_kv=True, start_revision=3)
     harness.settle()
     assert harness.lines(stream)[1:] == ["rev=5 w3 put:a=1@3 delete:a@4(1) put:a=2@5"]
@@ -392,7 +392,8 @@ def test_slow_stream_overtaken_by_compaction() -> None:
     for _ in range(25_000):  # more than the backlog keeps
         harness.store.put(b"a")
     harness.settle()
-    harness.store.compact_revision = 20_000
+    harness.compact(20_000)
+    harness.pass_time()
     harness.watches.unblock(stream)
     harness.settle()
 

@@ -1,0 +1,80 @@
+"""The watchers' hold on the history: compacted revisions are removed only when the watchers have received them.
+
+A watcher is often behind although its client reads at once: outboxes are small, and large revisions take many steps.
+etcd has made all events of such a watcher before the compaction, so it does not cancel it.
+
+    compaction at R  ->  wait while a watcher needs R or less  ->  the hold moves to R  ->  those below are canceled
+
+The wait has two limits, so that no client keeps the store from shrinking.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from etcdkit.state.mvcc.holds import NO_HOLD
+from etcdkit.state.watch.event import ChangeSource
+from etcdkit.state.watch.watcher import UNSYNCED, Stream
+
+# The time, in all, for which only blocked streams are behind. `etcdctl compaction --physical` waits for 5 seconds.
+BLOCKED_SECONDS_MAX: Final = 2.0
+# The whole wait: enough for several passes over a revision of a million events.
+WAIT_SECONDS_MAX: Final = 60.0
+
+
+class HistoryHold:
+    """Moves `source.watch_hold`."""
+
+    def __init__(self, source: ChangeSource) -> None:
+        self._source = source
+        self._target: int | None = None  # the compaction that waits
+        self._ticked_at: float | None = None  # during this wait
+        self._waited_seconds = self._blocked_seconds = 0.0
+
+    def begin(self) -> None:
+        """There are watchers now, or the history was replaced."""
+        self._move_to(self._source.compact_revision)
+
+    def end(self) -> None:
+        """The last watcher has gone."""
+        self._move_to(NO_HOLD)
+
+    def on_compaction(self, streams: Iterable[Stream]) -> None:
+        """Let a new compaction pass, or begin to wait."""
+        source = self._source
+        if self._target is None and source.watch_hold < source.compact_revision:
+            self._target = source.compact_revision
+            if not self._find_behind(streams, self._target):
+                self._move_to(self._target)
+
+    def tick(self, now: float, streams: Iterable[Stream]) -> None:
+        """End the wait if no watcher is behind, or if it has taken too long."""
+        if self._target is not None:
+            behind = self._find_behind(streams, self._target)
+            seconds = 0.0 if self._ticked_at is None else now - self._ticked_at
+            self._ticked_at = now
+            self._waited_seconds += seconds
+            if all(stream.is_blocked for stream in behind):
+                self._blocked_seconds += seconds
+            if not behind or self._blocked_seconds >= BLOCKED_SECONDS_MAX or self._waited_seconds >= WAIT_SECONDS_MAX:
+                self._move_to(self._target)
+        self.on_compaction(streams)
+
+    def _move_to(self, revision: int) -> None:
+        self._source.watch_hold = revision
+        self._target = self._ticked_at = None
+        self._waited_seconds = self._blocked_seconds = 0.0
+
+    def _find_behind(self, streams: Iterable[Stream], revision: int) -> list[Stream]:
+        """Return the streams that need held events up to `revision`; those of `revision` need their previous values."""
+        held = range(self._source.watch_hold, revision + 1)
+        return [
+            stream
+            for stream in streams
+            if (stream.is_slow and stream.cursor in held)
+            or (
+                stream.unsynced_count
+                and any(w is not None and w.state == UNSYNCED and w.cursor in held for w in stream.watchers.values())
+            )
+        ]
