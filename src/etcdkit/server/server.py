@@ -406,6 +406,7 @@ class Server:
             self.v2_keys.wake_watchers()
         self._apply_wait.advance(applied_index)
         if self.store.is_compacting:
+            self.watches.on_compaction()
             self.upkeep.compact()
         self.snapshots.maybe_create(applied_index, self._conf_state)
 
