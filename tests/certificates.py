@@ -44,24 +44,27 @@ class Pair:
 
 
 class Authority:
-    def __init__(self, folder: Path, name: str) -> None:
+    def __init__(self, folder: Path, name: str, *, parent: Authority | None = None, days: float = 30) -> None:
+        """With `parent` it is an intermediate CA, which the certificates that it issues have in their files."""
         self._folder = folder
+        self.serial = next(_serials)
         self._name = _name(name)
         self._key = ec.generate_private_key(ec.SECP256R1())
         now = datetime.datetime.now(datetime.UTC)
         certificate = (
             x509.CertificateBuilder()
             .subject_name(self._name)
-            .issuer_name(self._name)
+            .issuer_name((parent or self)._name)
             .public_key(self._key.public_key())
-            .serial_number(next(_serials))
+            .serial_number(self.serial)
             .not_valid_before(now - _DAY)
-            .not_valid_after(now + 30 * _DAY)
+            .not_valid_after(now + days * _DAY)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-            .sign(self._key, hashes.SHA256())
+            .sign((parent or self)._key, hashes.SHA256())
         )
         self.cert = folder / f"{name}.crt"
         self.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+        self._chain: bytes = self.cert.read_bytes() + parent._chain if parent else b""
 
     def issue(
         self,
@@ -89,7 +92,7 @@ class Authority:
             builder = builder.add_extension(names, critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
         pair = Pair(self._folder / f"{name}.crt", self._folder / f"{name}.key", serial)
-        pair.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+        pair.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM) + self._chain)
         pair.key.write_bytes(
             key.private_bytes(
                 serialization.Encoding.PEM,
@@ -99,7 +102,7 @@ class Authority:
         )
         return pair
 
-    def revoke(self, path: Path, pairs: Sequence[Pair], *, der: bool = False) -> Path:
+    def revoke(self, path: Path, pairs: Sequence[Pair | Authority], *, der: bool = False) -> Path:
         """Write a list of revoked certificates."""
         now = datetime.datetime.now(datetime.UTC)
         builder = (

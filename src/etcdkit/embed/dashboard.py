@@ -72,9 +72,8 @@ def known_hosts(config: Config) -> frozenset[str]:
 
 
 def make_peer_channels(tls: MemberTls, log: logging.Logger) -> PeerChannels:
-    """Return the connections to other members. Their TLS settings are apart from the others: gRPC changes them."""
-    peers = Credentials(tls.peers.settings, log)
-    return PeerChannels(peers.client_context, _credentials_for_client_ports(tls, log).client_context)
+    """Return the connections to other members."""
+    return PeerChannels(tls.peers.grpc_context, _credentials_for_client_ports(tls, log).grpc_context)
 
 
 def _credentials_for_client_ports(tls: MemberTls, log: logging.Logger) -> Credentials:

@@ -39,7 +39,8 @@ class MemberTls:
         peers = _of_peers(config, log)
         clients = _of_clients(config, log)
         self._warn_about_http(config, clients, peers)
-        self._limiter = HandshakeLimiter(loop)
+        # One for each side: however many clients connect, the handshake of a peer neither waits nor is dropped.
+        self._limiters = {endpoint: HandshakeLimiter(loop) for endpoint in ("client", "peer")}
         self.peers = Credentials(peers, log)
         self._clients = Credentials(clients, log)
         self._http1 = Credentials(clients, log, alpn=ALPN_HTTP1)
@@ -75,8 +76,9 @@ class MemberTls:
             return None
         # A client on a unix socket has no address to compare with its certificate.
         checks = checks_addresses and not parsed.is_socket
+        limiter = self._limiters[endpoint]
         return TlsServer(
-            credentials, self._limiter, loop=self._loop, log=self._log, checks_addresses=checks, endpoint=endpoint
+            credentials, limiter, loop=self._loop, log=self._log, checks_addresses=checks, endpoint=endpoint
         )
 
     def client_of_members(self) -> TlsClient:

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+import shutil
 from pathlib import Path
 
 import pytest
 
-from etcdkit.embed.dashboard import known_hosts
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.log import silent_logger
+from etcdkit.embed.dashboard import known_hosts, make_peer_channels
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.tls import MemberTls
+from etcdkit.pb import rpc_pb2
 from etcdkit.transport.peer_http import HttpAnswer, fetch
+from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import running_services
 from tests.unit.embed.test_services import served
@@ -45,3 +52,46 @@ def test_names_of_the_member() -> None:
         host_whitelist=("*", "other.example"),
     )
     assert known_hosts(config) == {"etcd.example", "10.0.0.1", "0.0.0.0", "other.example"}
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [("revoked", "revoked"), ("renamed", "authentication failed"), ("untrusted", "verify failed")],
+)
+def test_other_members_must_have_a_certificate_that_peers_accept(tmp_path: Path, change: str, reason: str) -> None:
+    """The page's token goes to them. The rules are those of the moment, also when a kept channel connects again."""
+    authority = Authority(tmp_path, "ca")
+    own, other = authority.issue("own", common_name="member"), authority.issue("other", common_name="member")
+    crl, trusted = authority.revoke(tmp_path / "crl", []), Path(shutil.copy(authority.cert, tmp_path / "trusted"))
+    asking = Config(
+        peer_cert_file=str(own.cert),
+        peer_key_file=str(own.key),
+        peer_trusted_ca_file=str(trusted),
+        peer_crl_file=str(crl),
+        peer_cert_allowed_cn="member",
+    )
+    asked = {
+        "listen_peer_urls": ("https://127.0.0.1:0",),
+        "peer_cert_file": str(other.cert),
+        "peer_key_file": str(other.key),
+    }
+
+    async def scenario() -> None:
+        log = silent_logger()
+        peers = make_peer_channels(MemberTls(asking, log, asyncio.get_running_loop()), log)
+        async with running_services(tmp_path, **asked) as (_, services):
+            async with served(services.muxes[0]) as client_address, served(services.muxes[1]) as peer_address:
+                member = rpc_pb2.Member(ID=7, peerURLs=[f"https://{peer_address}"])
+                (await peers.connect(member)).close()
+                if change == "untrusted":
+                    shutil.copy(Authority(tmp_path, "new").cert, trusted)
+                else:
+                    member.clientURLs.append(f"http://{client_address}")
+                if change == "revoked":
+                    authority.revoke(crl, [other])
+                if change == "renamed":
+                    authority.issue("stranger").move_to(other)
+                with pytest.raises(EtcdError, match=reason):
+                    await peers.connect(member)
+
+    run(scenario())

@@ -22,6 +22,7 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import Channel
+from etcdkit.transport.tls.connection import TlsRefused
 
 MakeContext = Callable[[], ssl.SSLContext]
 
@@ -58,6 +59,8 @@ class PeerChannels:
                 try:
                     await channel.connect()
                 except EtcdError as failure:
+                    if isinstance(failure.__cause__, TlsRefused):
+                        raise  # revoked, or with a name that is not allowed: it gets the token at no other port
                     error = failure
                 else:
                     return self._keep(member.ID, channel)

@@ -87,7 +87,7 @@ class GrpcProxy:
         endpoints = [each.url for each in await discover_endpoints(settings.srv, log)] or list(settings.endpoints)
         if not endpoints:
             raise StartError("etcdclient: no available endpoints")
-        members_context = members_tls.client_context() if members_tls else None
+        members_context = members_tls.grpc_context() if members_tls else None
         members = MemberChannels(
             endpoints, ssl_context=members_context, limits=settings.member_limits, tasks=self._tasks, log=log
         )
@@ -131,7 +131,7 @@ class GrpcProxy:
         return server, ProxyMetrics(cache, watch)
 
     def _open_client(self, endpoints: Sequence[str], credentials: Credentials | None) -> AsyncRpcClient:
-        context = credentials.client_context() if credentials else None
+        context = credentials.grpc_context() if credentials else None
         client = AsyncRpcClient(endpoints, dial_timeout=DIAL_SECONDS_MAX, ssl_context=context)
         self._stack.push_async_callback(client.close)
         return client

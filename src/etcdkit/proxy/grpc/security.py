@@ -13,6 +13,7 @@ import logging
 from dataclasses import dataclass
 from pathlib import Path
 
+from etcdkit.base.pem import normalize_pem
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
@@ -64,6 +65,6 @@ def _common_name(path: str) -> str:
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
-    certificate = x509.load_pem_x509_certificate(Path(path).read_bytes())
+    certificate = x509.load_pem_x509_certificate(normalize_pem(Path(path).read_bytes()))
     found = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     return str(found[0].value) if found else ""

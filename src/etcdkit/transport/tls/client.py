@@ -2,7 +2,7 @@
 
     protocol = await TlsClient(credentials, loop=loop).connect("10.0.0.2", 2380, factory)
 
-The flags for allowed names in peer certificates also apply to the servers it connects to, as in etcd.
+Allowed names and the list of revoked certificates also apply to the servers it connects to: see `credentials`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from etcdkit.base.socket_name import certificate_name
 from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials
 from etcdkit.transport.tls.reasons import handshake_reason
-from etcdkit.transport.tls.server import check_allowed_name
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
@@ -73,8 +72,7 @@ class _Opening:
         return True
 
     def check(self, connection: TlsConnection) -> Callable[[], None] | None:
-        check_allowed_name(self._client.credentials.settings, connection.get_extra_info("peercert") or {})
-        return None
+        return None  # the context has checked the server
 
     def opened(self, connection: TlsConnection) -> asyncio.Protocol:
         app = self._factory()

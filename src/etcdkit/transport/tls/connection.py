@@ -34,8 +34,14 @@ READ_BYTES: Final = 16 * 1024
 HANDSHAKE_SECONDS: Final = 10.0
 
 
-class TlsRefused(Exception):
-    """The certificate is valid, but not allowed here. `str()` is for the log."""
+class TlsRefused(ssl.SSLError):
+    """The certificate is valid, but not allowed here. `str()` is for the log.
+
+    It is an SSLError because the event loops' own TLS expects no other error from a handshake.
+    """
+
+    def __str__(self) -> str:
+        return str(self.args[0])
 
 
 class Party(Protocol):
@@ -162,7 +168,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             later = self._party.check(self)
         except _WantRead:
             self._send()
-        except (ssl.SSLError, TlsRefused) as error:
+        except ssl.SSLError as error:
             self._refuse(error)
         else:
             if later is None:

@@ -2,41 +2,53 @@
 
     credentials = Credentials(settings, log)
     credentials.check()                   raises TlsFilesError with the text with which etcd refuses to start
-    credentials.server_context()          for one handshake; the same object until a file changes
+    credentials.server_context()          for one handshake; the same object until a file changes or it is spent
 
 Rules
   * A context in use is never changed: a CA could not be removed from it, and old sessions would resume. A changed file
     leads to a new context.
-  * If the new files are not usable (half written, key and certificate do not match), the old context stays in use; that
-    is logged once per change. The list of revoked certificates behaves differently: see `revocation`.
+  * If a new key pair is not usable (half written, key and certificate do not match), the last good one stays in use;
+    that is logged once per change. The same holds for the CA file, apart from the pair: a broken key does not keep a
+    removed CA trusted. The list of revoked certificates behaves differently: see `revocation`.
   * Checking the files costs a few system calls per handshake, which takes hundreds of microseconds anyway.
+  * Servers are held to the allowed names, as in etcd, and to the list of revoked certificates: a member reads raft
+    messages from connections that it has opened itself.
 
 etcd also re-reads certificates and keys, but keeps the CAs that it started with.
 """
 
 from __future__ import annotations
 
+import functools
 import json
 import logging
 import ssl
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Callable, Sequence
+from typing import Final, Generic, TypeVar
 
 from etcdkit.base.log import log_warn
+from etcdkit.transport.tls.allowed_names import check_allowed_name
+from etcdkit.transport.tls.chains import sent_chain
 from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
+from etcdkit.transport.tls.client_contexts import ClientContext, CurrentContext
+from etcdkit.transport.tls.files import (
+    KeyPair,
+    PemFile,
+    load_authorities,
+    load_key_pair,
+    read_authorities,
+    read_key_pair,
+)
+from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
 from etcdkit.transport.tls.revocation import FileState, RevocationList, file_state
+from etcdkit.transport.tls.sessions import ServerContext
 from etcdkit.transport.tls.settings import TlsSettings
 
 VERSIONS: Final = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3}
 # As in etcd: only HTTP/2 is offered; a client that does not want it uses HTTP/1.1.
 ALPN_HTTP2: Final = ("h2",)
-_PEM_MARK: Final = b"-----BEGIN "
 
-_States = tuple[FileState | None, ...]
-
-
-class TlsFilesError(Exception):
-    """The files are missing or not usable. `str()` is Go's text."""
+ValueT = TypeVar("ValueT")
 
 
 class Credentials:
@@ -46,81 +58,93 @@ class Credentials:
         """`alpn` are the protocols that the server side offers."""
         self.settings = settings
         self._alpn = list(alpn)
-        self._log = log
-        self._server = _Cached()
-        self._client = _Cached()
         self.revoked = RevocationList(settings.crl_file) if settings.crl_file else None
+        served = (settings.cert_file, settings.key_file)
+        shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
+        authorities = settings.trusted_ca_file
+        self._server_pair = _FromFiles(served, functools.partial(read_key_pair, *served, log), log)
+        self._client_pair = _FromFiles(shown, functools.partial(read_key_pair, *shown, log), log)
+        self._authorities = _FromFiles((authorities,), functools.partial(read_authorities, authorities, log), log)
+        self._server: _Cached[ServerContext] = _Cached()
+        self._client: _Cached[ClientContext] = _Cached()
+        self._grpc_client: _Cached[ClientContext] = _Cached()
 
     def check(self) -> None:
         """Load all files once. Raise TlsFilesError if that fails."""
         _check_settings(self.settings)
         if not self.settings.is_empty:
-            self._server.context, self._server.states = self._make_server(), self._states()
-        self._client.context, self._client.states = self._make_client(), self._states()
+            self.server_context()
+        self.client_context()
 
     def server_context(self) -> ssl.SSLContext:
         """Return the context for an accepted connection. Raise TlsFilesError if there has never been a valid one."""
-        return self._of_the_moment(self._server, is_server=True)
+        pair, authorities = self._server_pair.get(), self._find_authorities()
+        # With the CRL: a client whose certificate was replaced would otherwise resume the session of the revoked one.
+        parts = (pair, authorities, _state_or_none(self.settings.crl_file))
+        cached = self._server
+        if cached.context is None or cached.parts != parts or cached.context.is_spent:
+            cached.context, cached.parts = self._make_server(pair, authorities), parts
+        return cached.context
 
     def client_context(self) -> ssl.SSLContext:
         """Return the context for a connection to a server. Raise TlsFilesError if there has never been a valid one."""
-        return self._of_the_moment(self._client, is_server=False)
+        return self._find_client(self._client, alpn=())
 
-    def _of_the_moment(self, cached: _Cached, *, is_server: bool) -> ssl.SSLContext:
-        states = self._states()
-        if cached.context is None or cached.states != states:
-            try:
-                cached.context = self._make_server() if is_server else self._make_client()
-            except TlsFilesError as error:
-                if cached.context is None:
-                    raise
-                log_warn(self._log, "failed to create cert", error=str(error))
-            cached.states = states
+    def grpc_context(self) -> ssl.SSLContext:
+        """Return a context that a gRPC client may keep: each connection uses the files of its moment.
+
+        Raise TlsFilesError.
+        """
+        context = CurrentContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.find = lambda: self._find_client(self._grpc_client, alpn=ALPN_HTTP2)
+        context.find()
+        return context
+
+    def _find_client(self, cached: _Cached[ClientContext], *, alpn: Sequence[str]) -> ClientContext:
+        pair = None if self.settings.is_empty else self._client_pair.get()
+        authorities = None if self.settings.is_self_signed else self._find_authorities()
+        if cached.context is None or cached.parts != (pair, authorities):
+            cached.context, cached.parts = self._make_client(pair, authorities, alpn), (pair, authorities)
         return cached.context
 
-    def _states(self) -> _States:
-        settings = self.settings
-        paths = (
-            settings.cert_file,
-            settings.key_file,
-            settings.client_cert_file,
-            settings.client_key_file,
-            settings.trusted_ca_file,
-        )
-        return tuple(map(_state_or_none, paths))
+    def _find_authorities(self) -> PemFile | None:
+        """Return None if the system's CAs count."""
+        return self._authorities.get() if self.settings.trusted_ca_file else None
 
     # -- creation
 
-    def _make_server(self) -> ssl.SSLContext:
-        settings = self.settings
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.sslobject_class = ServerSide
-        context.sni_callback = _keep_server_name
+    def _make_server(self, pair: KeyPair, authorities: PemFile | None) -> ServerContext:
+        context = ServerContext(ssl.PROTOCOL_TLS_SERVER)
         self._set_common(context)
-        _load_pair(context, settings.cert_file, settings.key_file)
+        load_key_pair(context, pair)
         context.set_alpn_protocols(self._alpn)
         # As in Go: one session ticket is enough for a client that reconnects.
         context.num_tickets = 1
-        if settings.wants_client_certificates:
-            _load_authorities(context, settings.trusted_ca_file, ssl.Purpose.CLIENT_AUTH)
+        if self.settings.wants_client_certificates:
+            _trust(context, authorities, ssl.Purpose.CLIENT_AUTH)
             context.verify_mode = ssl.CERT_REQUIRED
         return context
 
-    def _make_client(self) -> ssl.SSLContext:
-        settings = self.settings
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    def _make_client(self, pair: KeyPair | None, authorities: PemFile | None, alpn: Sequence[str]) -> ClientContext:
+        context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_server = self._check_server
         context.hostname_checks_common_name = False
         self._set_common(context)
-        if not settings.is_empty:
-            _load_pair(
-                context, settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file
-            )
-        if settings.is_self_signed:
+        if alpn:
+            context.set_alpn_protocols(alpn)
+        if pair is not None:
+            load_key_pair(context, pair)
+        if self.settings.is_self_signed:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
         else:
-            _load_authorities(context, settings.trusted_ca_file, ssl.Purpose.SERVER_AUTH)
+            _trust(context, authorities, ssl.Purpose.SERVER_AUTH)
         return context
+
+    def _check_server(self, tls: ssl.SSLObject) -> None:
+        check_allowed_name(self.settings, tls.getpeercert() or {})
+        if self.revoked is not None:
+            self.revoked.check_server(sent_chain(tls))
 
     def _set_common(self, context: ssl.SSLContext) -> None:
         settings = self.settings
@@ -141,23 +165,44 @@ class Credentials:
             raise TlsFilesError(f"no cipher suite of {list(settings.cipher_suites)} can be used: {error}") from None
 
 
-class ServerSide(ssl.SSLObject):
-    """A handshake on the server side, with the host name that the client asked for (SNI): Python does not keep it."""
+class _FromFiles(Generic[ValueT]):
+    """A value that is made from files, and made again when one of them changes. If that fails, the last one stays."""
 
-    server_name = ""
+    def __init__(self, paths: Sequence[str], make: Callable[[], ValueT], log: logging.Logger) -> None:
+        self._paths = paths
+        self._make = make
+        self._log = log
+        self._value: ValueT | None = None
+        self._states: list[FileState | None] = []
+
+    def get(self) -> ValueT:
+        """Raise TlsFilesError if there has never been a value."""
+        # Taken before the files are read, so that a change meanwhile is noticed the next time.
+        states = [_state_or_none(path) for path in self._paths]
+        if self._value is None or states != self._states:
+            try:
+                self._value = self._make()
+            except TlsFilesError as error:
+                if self._value is None:
+                    raise
+                log_warn(self._log, "failed to create cert", error=str(error))
+            self._states = states
+        return self._value
 
 
-def _keep_server_name(tls: ssl.SSLObject, name: str | None, _: ssl.SSLContext) -> None:
-    if isinstance(tls, ServerSide):
-        tls.server_name = name or ""
-
-
-class _Cached:
-    """A context, and the state of the files it was built from."""
+class _Cached(Generic[ValueT]):
+    """A context, and what it was built from."""
 
     def __init__(self) -> None:
-        self.context: ssl.SSLContext | None = None
-        self.states: _States = ()
+        self.context: ValueT | None = None
+        self.parts: tuple[object, ...] = ()
+
+
+def _trust(context: ssl.SSLContext, authorities: PemFile | None, purpose: ssl.Purpose) -> None:
+    if authorities is None:
+        context.load_default_certs(purpose)
+    else:
+        load_authorities(context, authorities)
 
 
 def _check_settings(settings: TlsSettings) -> None:
@@ -178,54 +223,3 @@ def _state_or_none(path: str) -> FileState | None:
         return file_state(path) if path else None
     except OSError:
         return None
-
-
-def _read(path: str) -> bytes:
-    try:
-        with open(path, "rb") as file:
-            return file.read()
-    except OSError as error:
-        raise TlsFilesError(f"open {path}: {(error.strerror or str(error)).lower()}") from None
-
-
-def _load_pair(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
-    if not cert_file or not key_file:
-        raise TlsFilesError(f"KeyFile and CertFile must both be present[key: {key_file}, cert: {cert_file}]")
-    for path, kind in ((cert_file, "certificate"), (key_file, "key")):
-        if _PEM_MARK not in _read(path):
-            raise TlsFilesError(f"tls: failed to find any PEM data in {kind} input")
-    try:
-        # Never prompt on the terminal: a key with a password is an error, as in Go.
-        context.load_cert_chain(cert_file, key_file, password=_no_password)
-    except (ssl.SSLError, _PasswordWanted) as error:
-        raise TlsFilesError(f"tls: {_pair_reason(error)}") from None
-    except OSError as error:
-        raise TlsFilesError(f"open {cert_file}: {error}") from None
-
-
-class _PasswordWanted(Exception):
-    pass
-
-
-def _no_password() -> str:
-    raise _PasswordWanted("failed to parse private key")
-
-
-def _pair_reason(error: Exception) -> str:
-    reason = str(getattr(error, "reason", None) or error)
-    if reason == "KEY_VALUES_MISMATCH":
-        return "private key does not match public key"
-    return reason.lower().replace("_", " ")
-
-
-def _load_authorities(context: ssl.SSLContext, path: str, purpose: ssl.Purpose) -> None:
-    if not path:
-        context.load_default_certs(purpose)
-        return
-    _read(path)
-    try:
-        context.load_verify_locations(cafile=path)
-    except ssl.SSLError as error:
-        if error.reason == "NO_CERTIFICATE_OR_CRL_FOUND":
-            return  # As in etcd: no CA is trusted, so no certificate is accepted.
-        raise TlsFilesError(f"{path}: {_pair_reason(error)}") from None

@@ -40,7 +40,7 @@ def handshake_reason(error: BaseException) -> str:
     if isinstance(error, ssl.SSLCertVerificationError):
         words = _VERIFY_WORDS.get(error.verify_code, f"x509: {error.verify_message}")
         return f"tls: failed to verify certificate: {words}"
-    if not isinstance(error, ssl.SSLError):
+    if not isinstance(error, ssl.SSLError) or not hasattr(error, "reason"):  # only errors of OpenSSL have one
         return str(error) or type(error).__name__
     reason = error.reason or str(error)
     if reason in _WORDS:

@@ -7,12 +7,17 @@ The file is checked for changes at each handshake. If it cannot be read, every c
 from __future__ import annotations
 
 import os
-import ssl
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.pem import normalize_pem
+from etcdkit.transport.tls.chains import SentCertificate
+from etcdkit.transport.tls.connection import TlsRefused
+
+if TYPE_CHECKING:
+    from cryptography.x509 import CertificateRevocationList, Name
 
 # A list with a million entries has about 40 MB.
 CRL_BYTES_MAX: Final = 64 * 1024 * 1024
-_PEM_BEGIN: Final = b"-----BEGIN X509 CRL-----"
 
 FileState = tuple[int, int, int, int]
 
@@ -23,8 +28,8 @@ def file_state(path: str) -> FileState:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
 
 
-class Revoked(Exception):
-    """The certificate is revoked, or the list cannot be read. `str()` is for the log."""
+class Revoked(TlsRefused):
+    """The certificate is revoked, or the list cannot be read."""
 
 
 class RevocationList:
@@ -34,24 +39,43 @@ class RevocationList:
         self._path = path
         self._state: FileState | None = None
         self._serials: frozenset[int] = frozenset()
+        self._issuer: Name | None = None
 
     def check(self, serials: list[int]) -> None:
         """Raise Revoked if one of `serials` is in the list, or if the list cannot be read."""
+        self._refresh()
+        for serial in serials:
+            if serial in self._serials:
+                raise Revoked(f"transport: certificate serial {serial:x} revoked")
+
+    def check_server(self, chain: list[SentCertificate]) -> None:
+        """Like `check`, but only for certificates from the list's issuer: servers may have a CA of their own."""
+        self._refresh()
+        listed = [each for each in chain if each.serial in self._serials]
+        self.check([each.serial for each in listed if self._may_have_issued(each)])
+
+    def _may_have_issued(self, certificate: SentCertificate) -> bool:
+        from cryptography import x509
+
+        try:
+            return x509.load_pem_x509_certificate(certificate.pem.encode()).issuer == self._issuer
+        except ValueError:
+            return True
+
+    def _refresh(self) -> None:
         try:
             state = file_state(self._path)
             if state != self._state:
-                self._serials = _read(self._path)
+                found = _read(self._path)
+                self._serials, self._issuer = frozenset(entry.serial_number for entry in found), found.issuer
                 self._state = state
         except OSError as error:
             raise Revoked(f"open {self._path}: {(error.strerror or str(error)).lower()}") from None
         except ValueError as error:
             raise Revoked(f"{self._path}: {error}") from None
-        for serial in serials:
-            if serial in self._serials:
-                raise Revoked(f"transport: certificate serial {serial:x} revoked")
 
 
-def _read(path: str) -> frozenset[int]:
+def _read(path: str) -> CertificateRevocationList:
     # Imported here because the library is large and most members have no such list.
     from cryptography import x509
 
@@ -59,17 +83,5 @@ def _read(path: str) -> frozenset[int]:
         content = file.read(CRL_BYTES_MAX + 1)
     if len(content) > CRL_BYTES_MAX:
         raise ValueError(f"larger than {CRL_BYTES_MAX} bytes")
-    is_pem = content.startswith(_PEM_BEGIN)
-    found = x509.load_pem_x509_crl(content) if is_pem else x509.load_der_x509_crl(content)
-    return frozenset(entry.serial_number for entry in found)
-
-
-def chain_serials(connection: ssl.SSLObject) -> list[int]:
-    """Return the serial numbers of all certificates that the other side sent."""
-    from cryptography import x509
-
-    # Public since Python 3.13; in older versions a private object has it.
-    inner: Any = connection if hasattr(connection, "get_unverified_chain") else connection._sslobj  # type: ignore[attr-defined]
-    shown: list[Any] = inner.get_unverified_chain() or []
-    encoded = [each if isinstance(each, bytes) else ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in shown]
-    return [x509.load_der_x509_certificate(each).serial_number for each in encoded]
+    pem = normalize_pem(content)
+    return x509.load_pem_x509_crl(pem) if pem else x509.load_der_x509_crl(content)

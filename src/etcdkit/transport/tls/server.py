@@ -11,7 +11,7 @@ Checks, in etcd's order
     revocation                 serial numbers against the CRL
 
 OpenSSL finishes the handshake before the last three checks can run. So a client that they refuse sees its connection
-end; etcd's clients see a TLS alert if the name is not allowed.
+end; etcd's clients see a TLS alert if the name is not allowed. For resumed sessions see `sessions`.
 
 Upstream: client/pkg/transport, listener_tls.go and listener.go.
 """
@@ -21,18 +21,18 @@ from __future__ import annotations
 import asyncio
 import logging
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 from etcdkit.base.log import log_debug, log_warn
 from etcdkit.transport.tls.addresses import check_address
-from etcdkit.transport.tls.connection import TlsConnection, TlsRefused
+from etcdkit.transport.tls.allowed_names import check_allowed_name
+from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials
 from etcdkit.transport.tls.handshake_limiter import HandshakeLimiter
-from etcdkit.transport.tls.names import alternative_names, common_name, is_name_valid
+from etcdkit.transport.tls.names import alternative_names
 from etcdkit.transport.tls.reasons import handshake_reason
-from etcdkit.transport.tls.revocation import Revoked, chain_serials
-from etcdkit.transport.tls.settings import TlsSettings
+from etcdkit.transport.tls.sessions import ServerContext
 
 
 class TlsServer:
@@ -82,16 +82,15 @@ class TlsServer:
     def check(self, connection: TlsConnection) -> Callable[[], None] | None:
         tls = connection.get_extra_info("ssl_object")
         certificate: dict[str, Any] = tls.getpeercert() or {}
+        assert isinstance(tls.context, ServerContext)
+        serials = tls.context.note_handshake(tls)
         check_allowed_name(self._credentials.settings, certificate)
         later: Callable[[], None] | None = None
         if self._checks_addresses and certificate:
             address = (connection.get_extra_info("peername") or ("",))[0]
             later = check_address(certificate, str(address))
         if self._credentials.revoked is not None and certificate:
-            try:
-                self._credentials.revoked.check(chain_serials(tls))
-            except Revoked as error:
-                raise TlsRefused(str(error)) from None
+            self._credentials.revoked.check(serials)
         return later
 
     def log_refusal(self, connection: TlsConnection, error: BaseException) -> None:
@@ -116,14 +115,6 @@ def _certificate_of(tls: ssl.SSLObject | None) -> dict[str, Any]:
     except ValueError:  # the handshake has not ended
         return {}
     return found or {}
-
-
-def check_allowed_name(settings: TlsSettings, certificate: Mapping[str, Any]) -> None:
-    """Raise TlsRefused unless the certificate has one of the allowed names."""
-    if settings.allowed_cn and not (certificate and common_name(certificate) in settings.allowed_cns):
-        raise TlsRefused("client certificate authentication failed")
-    if settings.allowed_hostname and not any(is_name_valid(certificate, host) for host in settings.allowed_hostnames):
-        raise TlsRefused("client certificate authentication failed")
 
 
 class _Accepted:

@@ -80,6 +80,26 @@ def test_tls_on_both_sides(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+def test_members_are_reached_with_the_files_of_the_moment(tmp_path: Path) -> None:
+    """The proxy starts with an expired certificate and a CA that is not the members'. Both files are then replaced."""
+    authority, old = Authority(tmp_path, "ca"), Authority(tmp_path, "old")
+    served, shown = authority.issue("member"), authority.issue("proxy", common_name="", days=(-2, -1))
+    member_side = TlsSettings(cert_file=str(served.cert), key_file=str(served.key), trusted_ca_file=str(authority.cert))
+    proxy_side = TlsSettings(cert_file=str(shown.cert), key_file=str(shown.key), trusted_ca_file=str(old.cert))
+
+    async def run() -> None:
+        async with scripted_member(tls=Credentials(member_side, silent_logger())) as member:
+            settings = make_settings(endpoints=[member.address], member_tls=proxy_side)
+            async with running(settings), AsyncRpcClient([settings.listen_address]) as client:
+                with pytest.raises(EtcdError, match="signed by unknown authority"):
+                    await client.kv.put(b"a", b"", timeout=PATIENCE_SECONDS)
+                authority.issue("proxy", common_name="")
+                old.cert.write_bytes(authority.cert.read_bytes())
+                assert (await client.kv.get(b"a", timeout=PATIENCE_SECONDS)).header.revision == member.revision
+
+    asyncio.run(run())
+
+
 @pytest.mark.parametrize(
     ("changed", "text"),
     [

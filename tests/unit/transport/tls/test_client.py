@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import uvloop
 
+from etcdkit.transport.tls import TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
@@ -36,6 +37,23 @@ def test_a_server_of_another_authority(tmp_path: Path) -> None:
 
 def test_a_server_of_another_name(tmp_path: Path) -> None:
     assert failure(tmp_path, allowed_cn="somebody") == "client certificate authentication failed"
+
+
+def test_a_revoked_server(tmp_path: Path) -> None:
+    """The same serial number in the list of another CA is another certificate."""
+    authority = Authority(tmp_path, "ca")
+    pair = authority.issue("server")
+    settings = TlsSettings(cert_file=str(pair.cert), key_file=str(pair.key), trusted_ca_file=str(authority.cert))
+    crl = Authority(tmp_path, "of-clients").revoke(tmp_path / "crl", [pair])
+
+    async def scenario() -> None:
+        async with secure(settings, client=replace(settings, crl_file=str(crl))) as made:
+            (await made.client.connect("127.0.0.1", made.port, Silent)).transport.abort()
+            authority.revoke(crl, [pair])
+            with pytest.raises(HandshakeFailed, match=f"^transport: certificate serial {pair.serial:x} revoked$"):
+                await made.client.connect("127.0.0.1", made.port, Silent)
+
+    uvloop.run(scenario())
 
 
 def test_a_server_of_another_host(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 
 from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
 from tests.certificates import Authority
@@ -60,15 +61,50 @@ def test_refusals_in_gos_words(settings: TlsSettings, tmp_path: Path) -> None:
     assert refusal(replace(settings, key_file="")).startswith("KeyFile and CertFile must both be present[key: , cert: ")
     assert refusal(replace(settings, cert_file=missing)) == f"open {missing}: no such file or directory"
     assert refusal(replace(settings, trusted_ca_file=missing)) == f"open {missing}: no such file or directory"
-    assert refusal(replace(settings, cert_file=str(junk))) == "tls: failed to find any PEM data in certificate input"
-    assert refusal(replace(settings, key_file=str(junk))) == "tls: failed to find any PEM data in key input"
-    assert refusal(replace(settings, key_file=str(other.key))) == "tls: private key does not match public key"
+    assert (
+        refusal(replace(settings, cert_file=str(junk)))
+        == f"tls: failed to find any PEM data in certificate input ({junk})"
+    )
+    assert refusal(replace(settings, key_file=str(junk))) == f"tls: failed to find any PEM data in key input ({junk})"
+    assert (
+        refusal(replace(settings, key_file=str(other.key)))
+        == f"tls: private key does not match public key ({settings.cert_file}, {other.key})"
+    )
     assert refusal(replace(settings, client_cert_file="c")) == (
         "ClientKeyFile and ClientCertFile must both be present or both absent: key: , cert: c]"
     )
     assert refusal(replace(settings, allowed_cn="a,c", allowed_hostname="b")) == (
         'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "c"], hostnames=["b"])'
     )
+
+
+def test_errors_name_the_file_and_the_cause(settings: TlsSettings, tmp_path: Path) -> None:
+    cert, key, bad = settings.cert_file, settings.key_file, tmp_path / "bad"
+
+    assert refusal(replace(settings, cert_file=key)) == f"tls: found PEM data, but no certificate ({key})"
+    assert refusal(replace(settings, key_file=cert)) == f"tls: found PEM data, but no private key ({cert})"
+    bad.write_text(Path(cert).read_text()[:200])
+    for flag in ("cert_file", "key_file", "trusted_ca_file"):
+        text = refusal(replace(settings, **{flag: str(bad)}))
+        assert text == f"tls: the PEM data is incomplete or not valid base64 ({bad})"
+    bad.write_text("-----BEGIN CERTIFICATE-----\nQUJD\n-----END CERTIFICATE-----\n")
+    assert refusal(replace(settings, cert_file=str(bad))) == f"tls: malformed certificate or key ({bad}, {key})"
+    assert refusal(replace(settings, trusted_ca_file=str(bad))).startswith(f"{bad}: ")
+    secret = serialization.load_pem_private_key(Path(key).read_bytes(), None)
+    for form in (serialization.PrivateFormat.PKCS8, serialization.PrivateFormat.TraditionalOpenSSL):
+        encryption = serialization.BestAvailableEncryption(b"x")
+        bad.write_bytes(secret.private_bytes(serialization.Encoding.PEM, form, encryption))
+        text = refusal(replace(settings, key_file=str(bad)))
+        assert text == f"tls: failed to parse private key: it is encrypted ({bad})"
+
+
+def test_a_damaged_authority_is_skipped_with_a_warning(settings: TlsSettings) -> None:
+    path = Path(settings.trusted_ca_file)
+    path.write_text(path.read_text()[:200] + "\n" + path.read_text())
+
+    with kept_log() as (log, messages):
+        assert len(Credentials(settings, log).server_context().get_ca_certs()) == 1
+    assert messages == ["skipped a PEM block that is incomplete or not valid base64"]
 
 
 def test_an_authority_file_without_any_trusts_nobody(settings: TlsSettings, tmp_path: Path) -> None:

@@ -72,6 +72,16 @@ def test_addresses_of_peers(tmp_path: Path, host: str, expected: bool) -> None:
     assert uvloop.run(is_let_in(skipping, client, checks_addresses=True))
 
 
+def test_files_as_an_editor_saved_them(tmp_path: Path) -> None:
+    authority = Authority(tmp_path, "ca")
+    crl = authority.revoke(tmp_path / "list.crl", [])
+    server, client = replace(side(authority, "server"), crl_file=str(crl)), side(authority, "client")
+    for path in tmp_path.iterdir():
+        path.write_bytes(("a remark\n" + path.read_text()).replace("\n", "\r\n\r\n  ").encode("utf-16"))
+
+    assert uvloop.run(is_let_in(server, client))
+
+
 def refusal_logged(server: TlsSettings, client: TlsSettings) -> dict[str, str]:
     """Return what is logged when the two do not come together, without what differs each time."""
     output = Lines()
