@@ -31,6 +31,20 @@ REFERENCE: Final = "reference/python.md"
 # Packages and modules whose public names are documented; one that does not exist is left out.
 PUBLIC: Final = ("etcdkit", "etcdkit.testing", "etcdkit.client.rpc", "etcdkit.embed")
 EMBEDDED: Final = ("etcdkit.embed.etcd.Etcd", "etcdkit.embed.settings.config.Config")
+WHAT_IS_PUBLIC: Final = """These names are public: later releases keep them, and accept the same calls.
+
+| import from | names |
+| --- | --- |
+| `etcdkit` | all on this page for `etcdkit`, and `Etcd` and `Config` |
+| `etcdkit.testing`, `etcdkit.client.rpc` | all on this page |
+| `etcdkit.testing.factories` | `etcd_server`, `etcd`, `async_etcd`, `etcd_cluster` |
+| `etcdkit.pb` | the messages of `rpc_pb2`, `kv_pb2`, `auth_pb2`, `v3lock_pb2` and `v3election_pb2` |
+| `etcdkit.base.errors` | the exceptions |
+| `etcdkit.base.log` | `silent_logger`, `build_logger`, `close_logger` |
+| `etcdkit.embed.etcd`, `etcdkit.embed.settings.config` | `Etcd`, `serve`, `Config` |
+
+Everything else may change. That includes `Etcd.server`, and the properties that `Config` computes from its fields.
+"""
 # Their texts say more than a section for each: one table has them all.
 ERRORS: Final = "etcdkit.base.errors."
 
@@ -101,9 +115,10 @@ def content_of(path: str) -> str:
 
 def reference_text() -> str:
     """Return the page with all public names."""
-    lines = ["# Python", ""]
+    lines = ["# Python", "", WHAT_IS_PUBLIC]
     for package in PUBLIC:
-        names = EMBEDDED if package == "etcdkit.embed" else sorted(public_names(package), key=reading_order)
+        offered = sorted([name for name in public_names(package) if name not in EMBEDDED], key=reading_order)
+        names = EMBEDDED if package == "etcdkit.embed" else offered
         shown = [name for name in names if not name.startswith(ERRORS) or name.endswith(".EtcdError")]
         if shown:
             lines += [f"## {package}", "", *[f"::: {name}\n    options: {{heading_level: 3}}\n" for name in shown]]

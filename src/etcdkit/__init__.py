@@ -2,7 +2,8 @@
 
 from etcdkit import Client                the client; AsyncClient is the asynchronous one
 from etcdkit import Lock, LeaseNotFound   what it returns and raises, for annotations and `except`
-from etcdkit.testing import EtcdServer    a member for tests; `embed` runs one in this process
+from etcdkit import Etcd, Config          a member in this process; it needs the extra `server`
+from etcdkit.testing import EtcdServer    a member for tests
 
 The programs are in `cli`.
 """
@@ -121,6 +122,8 @@ if TYPE_CHECKING:
     from etcdkit.client.values import Permission as Permission
     from etcdkit.client.values import PermissionKind as PermissionKind
     from etcdkit.client.values import Status as Status
+    from etcdkit.embed.etcd import Etcd as Etcd
+    from etcdkit.embed.settings.config import Config as Config
 
 # Loaded at first use, so that `import etcdkit` costs nothing: module, and names in it.
 _NAMES = {
@@ -157,9 +160,12 @@ _NAMES = {
     "client.sync.txn": "Txn",
     "client.sync.watch": "Watch",
     "client.values": "Alarm Event KeyValue Member Permission PermissionKind Status",
+    "embed.etcd": "Etcd",
+    "embed.settings.config": "Config",
 }
 _PLACES = {name: module for module, names in _NAMES.items() for name in names.split()}
-__all__ = list(_PLACES)
+# Without the embedded member: `import *` must work where only the client is installed.
+__all__ = [name for name, module in _PLACES.items() if not module.startswith("embed.")]
 
 
 def __getattr__(name: str) -> object:
