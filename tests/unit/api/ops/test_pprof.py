@@ -14,12 +14,13 @@ from pathlib import Path
 import pytest
 
 from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd, wait_until_healthy
 from tests.unit.api.ops.pprof_reader import read_profile
 
 pytestmark = pytest.mark.slow
 
-SECONDS_MAX = 60.0
+SECONDS_MAX = PATIENCE_SECONDS
 
 
 def start(folder: Path, *flags: str) -> RunningEtcd:
