@@ -122,6 +122,11 @@ class SharedWatch:
         """Return whether a watch that starts now can join. It cannot if the shared one starts at a later revision."""
         return self.is_live and self.seen is not None and self.seen <= self._reached
 
+    def is_before(self, start_revision: int) -> bool:
+        """Return whether a watch with this start revision can join: it misses no event, and need not wait long."""
+        seen = self.seen
+        return seen is not None and (seen == start_revision - 1 or self.is_live and seen < start_revision)
+
     def header(self, revision: int = 0) -> rpc.ResponseHeader:
         """Return a member's header with this revision, or with the newest known one."""
         header = rpc.ResponseHeader()
@@ -212,7 +217,8 @@ class SharedWatch:
             self.seen = max(self.seen or 0, response.header.revision)
             self.is_live = True
             for receiver in list(self.receivers):
-                receiver.receive_progress(message)
+                if receiver.position <= response.header.revision:  # A client must not resume before its start.
+                    receiver.receive_progress(message)
             return
         if self._namespace.prefix:
             self._namespace.take_from_events(response.events)

@@ -6,7 +6,8 @@ Which shared watch a client's watch joins
   * With a start revision: one that has not passed it, and is not still replaying history. Otherwise it gets its own,
     which is merged into an earlier one as soon as it has received all events that the earlier one has.
   * Without: any. It starts at the revision of a linearizable read, so that completed writes are not reported as new.
-    The read uses the client's token: a user without read permission for the range cannot join.
+  * The member has checked permissions when it created the shared watch, and they may have changed since. So a new
+    watch joins only after a read with the client's token: a user without read permission for the range cannot join.
 
 If a client does not read, its watches leave the shared ones after BACKLOG_BYTES_MAX. Once it has read, they continue
 after the last event that it was sent. Upstream: server/proxy/grpcproxy/watch.go, watch_broadcast.go.
@@ -103,7 +104,7 @@ class WatchStream:
         self._next_id = 0
         self._unread_bytes = 0  # Written since `write` reported a full queue.
         self._waiting: list[ProxiedWatch] = []  # Paused until the client has read.
-        self._is_progress_due = False  # Send progress once it has read.
+        self._is_progress_due = False  # Send progress once all watches have their shared one.
 
     def on_message(self, message: bytes, /) -> None:
         try:
@@ -127,9 +128,7 @@ class WatchStream:
         waiting, self._waiting = self._waiting, []
         for watch in waiting:
             self._proxy.join(watch)
-        if self._is_progress_due:
-            self._is_progress_due = False
-            self._proxy.tell_progress(self)
+        self.resume_progress()
 
     def on_close(self, error: int, /) -> None:
         watches, self._watches, self._waiting = self._watches, {}, []
@@ -161,14 +160,21 @@ class WatchStream:
             self._next_id -= 1  # The id of a refused watch is used again.
 
     def defers_progress(self) -> bool:
-        """Return whether watches are paused; then the progress is reported once the client has read."""
-        self._is_progress_due |= bool(self._waiting)
-        return bool(self._waiting)
+        """Return whether a watch is paused, or has not joined yet; then `resume_progress` reports the progress."""
+        is_joining = any(watch.shared is None and not watch.is_confirmed for watch in self._watches.values())
+        is_deferred = is_joining or bool(self._waiting)
+        self._is_progress_due |= is_deferred
+        return is_deferred
+
+    def resume_progress(self) -> None:
+        if self._is_progress_due:
+            self._is_progress_due = False
+            self._proxy.tell_progress(self)
 
     @property
     def shared(self) -> list[SharedWatch]:
-        """The shared watches from which the client gets events."""
-        found = [watch.shared for watch in self._watches.values() if watch.is_confirmed]
+        """The shared watches from which the client gets events, or will once the member has created them."""
+        found = [watch.shared for watch in self._watches.values()]
         return list(dict.fromkeys(shared for shared in found if shared is not None))
 
     def has(self, watch: ProxiedWatch) -> bool:
@@ -199,6 +205,7 @@ class WatchStream:
         response = rpc.WatchResponse(header=_header_of(watch), canceled=True)
         self._proxy.leave(watch)
         watch.receive(response.SerializeToString())
+        self.resume_progress()
 
 
 class WatchProxy:
@@ -224,22 +231,21 @@ class WatchProxy:
 
     def join(self, watch: ProxiedWatch) -> None:
         """Connect a client's watch with a shared one."""
-        group = self._shared.get(watch.terms.name, {})
-        start = watch.start_revision
-        if start:
-            for shared in group:
-                if shared.seen is not None and (shared.seen == start - 1 or shared.is_live and shared.seen < start):
-                    self._add(watch, shared, start - 1)
-                    return
+        shared = self._find_shared(watch)
+        if shared is None:
+            self._start(watch)
+        elif shared.created is None or watch.is_confirmed:  # The member will check permissions, or has for this watch.
+            self._add(watch, shared, max(watch.start_revision - 1, 0))
         else:
-            for shared in group:
-                if shared.seen is None:  # The member has not created it yet.
-                    self._add(watch, shared, 0)
-                    return
-            if any(shared.is_current for shared in group):
-                self._tasks.start(self._join_now(watch))
-                return
-        self._start(watch)
+            self._tasks.start(self._join_if_permitted(watch))
+
+    def _find_shared(self, watch: ProxiedWatch) -> SharedWatch | None:
+        group, start = self._shared.get(watch.terms.name, {}), watch.start_revision
+        if not start:
+            fitting = [each for each in group if each.seen is None] + [each for each in group if each.is_current]
+        else:
+            fitting = [each for each in group if each.is_before(start)]
+        return fitting[0] if fitting else None
 
     def leave(self, watch: ProxiedWatch) -> None:
         shared, watch.shared = watch.shared, None
@@ -272,32 +278,35 @@ class WatchProxy:
         self._tasks.start(self._tell_progress(stream))
 
     async def _tell_progress(self, stream: WatchStream) -> None:
-        header: rpc.ResponseHeader | None = None
-        while header is None:
-            if stream.defers_progress():
-                return
-            shared = stream.shared
-            if not shared:
-                header = await self._ask_header(Terms(token_of(stream.call), rpc.WatchCreateRequest()))
-                break
-            headers = await asyncio.gather(*(each.ask_progress() for each in shared))
+        while not (stream.call.closed or stream.defers_progress()):
+            asked = stream.shared
+            if asked:
+                headers = await asyncio.gather(*(each.ask_progress() for each in asked))
+            else:
+                headers = [await self._ask_header(Terms(token_of(stream.call), rpc.WatchCreateRequest()))]
+                if headers == [None]:
+                    return
             found = [each for each in headers if each is not None]
-            # If one has ended meanwhile, it may have been merged into another one.
-            header = min(found, key=lambda each: each.revision) if len(found) == len(shared) else None
-        if header is not None and not stream.call.closed:
-            message = rpc.WatchResponse(header=header, watch_id=NO_WATCH).SerializeToString()
-            stream.send([message], len(message))
+            # Meanwhile a watch may have been created, paused, or merged: the answers say nothing of it.
+            if len(found) == len(headers) and set(stream.shared) <= set(asked) and not stream.defers_progress():
+                header = min(found, key=lambda each: each.revision)
+                message = rpc.WatchResponse(header=header, watch_id=NO_WATCH).SerializeToString()
+                if not stream.call.closed:
+                    stream.send([message], len(message))
+                return
 
-    async def _join_now(self, watch: ProxiedWatch) -> None:
+    async def _join_if_permitted(self, watch: ProxiedWatch) -> None:
         header = await self._ask_header(watch.terms)
-        revision = header.revision if header else 0
         if not watch.stream.has(watch):
             return  # The client has disconnected, or cancelled the watch.
-        for shared in self._shared.get(watch.terms.name, {}) if revision else ():
-            if shared.is_current and shared.seen is not None:
-                self._add(watch, shared, max(revision, shared.seen))
-                return
-        self._start(watch)
+        shared = self._find_shared(watch)
+        if header is None or shared is None:
+            self._start(watch)  # The member decides.
+        elif watch.start_revision:
+            self._add(watch, shared, watch.start_revision - 1)
+        else:
+            self._add(watch, shared, max(header.revision, shared.seen or 0))
+        watch.stream.resume_progress()
 
     async def _ask_header(self, terms: Terms) -> rpc.ResponseHeader | None:
         """Return a header with the cluster's revision; None if the range may not be read, or no member answers."""

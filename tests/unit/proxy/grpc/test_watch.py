@@ -283,3 +283,87 @@ def test_progress_is_that_of_the_slowest_watch() -> None:
         assert [(each.watch_id, each.header.revision) for each in await client.read()] == [(-1, 8)]
 
     play(scenario)
+
+
+def progress_at(revision):
+    return rpc.WatchResponse(header=rpc.ResponseHeader(revision=revision), watch_id=-1)
+
+
+@pytest.mark.parametrize("token", [{"token": b"t"}, {}], ids=["permission revoked", "authentication turned on"])
+def test_a_watch_with_a_start_revision_joins_only_with_permission(token):
+    def refuse(_):
+        raise EtcdError("etcdserver: permission denied", PERMISSION_DENIED)
+
+    async def scenario(member, proxy):
+        first, allowed, refused = (Client(proxy, **token) for _ in range(3))
+        first.create()
+        await confirmed(member)
+        await first.read()
+        allowed.create(start=6)
+        await allowed.read()
+        assert len(member.streams) == 1
+        member.answers[KV_RANGE.path] = refuse
+        refused.create(start=6)
+        await until(lambda: refused.call.written or len(member.streams) == 2 and member.streams[1].received)
+        assert not refused.call.written
+        member.streams[1].send(rpc.WatchResponse(watch_id=-1, created=True, canceled=True, cancel_reason="denied"))
+        assert (await refused.read())[0].cancel_reason == "denied"
+
+    play(scenario)
+
+
+def test_progress_waits_for_a_watch_that_is_not_confirmed_yet():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create(start=3)
+        client.ask_progress()
+        stream = await confirmed(member)
+        await until(lambda: len(stream.received) == 2 or member.calls)
+        stream.send(events(3, 4))
+        stream.send(progress_at(5))
+        assert [(len(each.events), each.watch_id) for each in await client.read(3)] == [(0, 0), (2, 0), (0, -1)]
+        assert not member.calls, "the revision of a read says nothing of the watch"
+
+    play(scenario)
+
+
+def test_progress_waits_for_a_watch_that_was_paused_after_the_request():
+    async def scenario(member, proxy):
+        quick, slow = Client(proxy), Client(proxy, room=0)
+        quick.create()
+        slow.create()
+        stream = await confirmed(member)
+        await slow.read()
+        slow.ask_progress()
+        await until(lambda: len(stream.received) == 2)
+        for revision in (6, 7, 8):
+            stream.send(events(revision, value=bytes(BACKLOG_BYTES_MAX // 2 + 1)))
+        stream.send(progress_at(8))
+        stream.send(events(9))
+        await quick.read(5)
+        await until(lambda: slow.stream._is_progress_due or len(slow.call.written) > 2)
+        assert [revisions([each]) for each in await slow.read()] == [[6], [7]]
+
+        slow.call.room = 9
+        slow.stream.on_drain()
+        own = await confirmed(member, 1)
+        await until(lambda: len(own.received) == 2)
+        own.send(progress_at(7))
+        assert [(each.watch_id, each.header.revision) for each in await slow.read()] == [(-1, 7)]
+
+    play(scenario)
+
+
+def test_a_watch_gets_no_periodic_progress_from_before_its_start():
+    async def scenario(member, proxy):
+        first, later = Client(proxy), Client(proxy)
+        first.create()
+        stream = await confirmed(member)
+        await first.read()
+        later.create(start=9, progress_notify=True)
+        await later.read()
+        for revision in (6, 9):
+            stream.send(rpc.WatchResponse(header=rpc.ResponseHeader(revision=revision)))
+        assert [each.header.revision for each in await later.read()] == [9]
+
+    play(scenario)
