@@ -1,7 +1,7 @@
 """JSON Web Tokens: signed, so each member can check them without stored state.
 
     claims     username, revision, exp
-    families   HS (a shared secret), RS, PS and ES (key pairs; with the public key alone a member can only verify)
+    families   HS (a secret: any bytes), RS, PS and ES (key pairs; with the public key alone a member can only verify)
 
 The algorithm is the configured one, whatever the token names. A token is valid until it expires or until users, roles
 or permissions change: then its auth revision is too old.
@@ -11,12 +11,14 @@ Upstream: server/auth/jwt.go.
 
 from __future__ import annotations
 
+import hashlib
+import json
 import logging
 import warnings
 from collections.abc import Callable
 from typing import Any, Final
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.log import log_warn
 from etcdkit.state.request.auth_info import AuthInfo
 
@@ -47,6 +49,7 @@ class JwtTokens:
         import jwt  # a quarter of the start-up time, and few members need it
 
         self._jwt = jwt
+        self._signatures = _make_signatures(algorithm)
         self._algorithm = algorithm
         self._signing_key = signing_key
         self._verifying_key = verifying_key
@@ -61,6 +64,18 @@ class JwtTokens:
     def assign(self, username: bytes, revision: int, prefix: bytes, index: int) -> bytes:
         if self._signing_key is None:
             raise VerifyOnly
+        try:
+            return self._sign(username, revision)
+        except Exception as error:  # this runs while an entry is applied: only the login may fail
+            log_warn(self._log, "failed to sign a JWT token", user_name=username, revision=revision, error=str(error))
+            raise unexpected(error) from error
+
+    def check_key(self) -> None:
+        """Raise the library's error if the private key cannot sign with the algorithm."""
+        if self._signing_key is not None:
+            self._sign(b"", 0)
+
+    def _sign(self, username: bytes, revision: int) -> bytes:
         claims = {
             "username": username.decode(errors="replace"),
             "revision": revision,
@@ -68,7 +83,8 @@ class JwtTokens:
         }
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # short secrets: it is the operator's choice, as in etcd
-            token: str = self._jwt.encode(claims, self._signing_key, algorithm=self._algorithm)
+            payload = json.dumps(claims, separators=(",", ":")).encode()
+            token: str = self._signatures.encode(payload, self._signing_key, algorithm=self._algorithm)
         return token.encode()
 
     def find(self, token: bytes, revision: int) -> AuthInfo | None:
@@ -83,12 +99,11 @@ class JwtTokens:
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("ignore")
-                claims = self._jwt.decode(
-                    token,
-                    self._verifying_key,
-                    algorithms=[self._algorithm],
-                    options={"verify_aud": False, "verify_iss": False, "verify_sub": False, "verify_jti": False},
-                )
+                self._signatures.decode(token, self._verifying_key, algorithms=[self._algorithm])
+            # The signature is right. This reads the claims, and checks their times only.
+            claims = self._jwt.decode(
+                token, options={"verify_signature": False, "verify_exp": True, "verify_nbf": True, "verify_iat": True}
+            )
         except (self._jwt.PyJWTError, ValueError) as error:  # never log the token: it grants access like a password
             log_warn(self._log, "failed to parse a JWT token", error=str(error))
             return None
@@ -120,3 +135,22 @@ class JwtTokens:
 
     def clear(self) -> None:
         """Nothing is stored; a change of the auth revision invalidates the tokens."""
+
+
+def _make_signatures(algorithm: str) -> Any:
+    """Return PyJWT's signer for this algorithm alone."""
+    from jwt import PyJWS
+    from jwt.algorithms import HMACAlgorithm
+
+    class AnySecret(HMACAlgorithm):
+        """PyJWT refuses a secret that looks like a key, because a token may name another algorithm. Here it cannot."""
+
+        def prepare_key(self, key: str | bytes) -> bytes:
+            assert isinstance(key, bytes)
+            return key
+
+    signatures = PyJWS(algorithms=[algorithm])
+    if algorithm.startswith("HS"):
+        signatures.unregister_algorithm(algorithm)
+        signatures.register_algorithm(algorithm, AnySecret(getattr(hashlib, f"sha{algorithm[2:]}")))
+    return signatures

@@ -83,7 +83,7 @@ def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: l
     if method in UNSUPPORTED_METHODS:
         raise TokenOptionsError(f"unsupported signing method: {UNSUPPORTED_METHODS[method]}")
     signing_key, verifying_key = _load_keys(method, private, public)
-    return JwtTokens(
+    tokens = JwtTokens(
         algorithm=method,
         signing_key=signing_key,
         verifying_key=verifying_key,
@@ -91,6 +91,11 @@ def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: l
         wall_seconds=wall_seconds,
         log=log,
     )
+    try:
+        tokens.check_key()
+    except Exception as error:  # the libraries have many kinds: a key of another curve, or one that is too short
+        raise TokenOptionsError(f"auth: the key {options['priv-key']} cannot sign with {method}: {error}") from error
+    return tokens
 
 
 def _read_ttl(text: str) -> float:

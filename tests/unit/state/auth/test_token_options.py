@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import hmac
 from pathlib import Path
 from typing import Any
 
@@ -96,3 +98,32 @@ def test_with_a_public_key_one_can_only_verify(tmp_path: Path) -> None:
         make(f"jwt,sign-method=RS256,pub-key={public},priv-key={other}")
     with pytest.raises(TokenOptionsError, match="not a valid ECDSA"):
         make(f"jwt,sign-method=ES256,pub-key={public}")
+
+
+def test_the_secret_of_hs_may_be_any_file(tmp_path):
+    """etcd's own tests use a PEM key as the secret."""
+    private, _ = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
+    tokens = make(f"jwt,sign-method=HS256,priv-key={private}")
+    token = tokens.assign(b"root", 3, b"", 0)
+    signed, _, signature = token.rpartition(b".")
+
+    assert base64.urlsafe_b64decode(signature + b"=") == hmac.digest(private.read_bytes(), signed, "sha256")
+    assert tokens.find(token, 3).username == b"root"
+    assert tokens.find(signed + b"." + b"A" * 43, 3) is None
+
+
+def test_a_key_that_cannot_sign_is_refused_at_the_start(tmp_path):
+    private, _ = write_keys(tmp_path, rsa.generate_private_key(65537, 1024), "short")
+    with pytest.raises(TokenOptionsError, match=f"the key {private} cannot sign with PS512"):
+        make(f"jwt,sign-method=PS512,priv-key={private}")
+
+
+def test_a_key_of_another_curve_is_refused_at_the_start_or_signs(tmp_path):
+    """Older versions of PyJWT sign with it."""
+    private, _ = write_keys(tmp_path, ec.generate_private_key(ec.SECP384R1()), "p384")
+    try:
+        tokens = make(f"jwt,sign-method=ES256,priv-key={private}")
+    except TokenOptionsError as error:
+        assert f"the key {private} cannot sign with ES256" in str(error)
+    else:
+        assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
