@@ -158,7 +158,10 @@ def _emit(logger: logging.Logger, level: int, message: str, fields: dict[str, ob
     record = logging.LogRecord(logger.name, level, frame.f_code.co_filename, frame.f_lineno, message, (), None)
     record.fields = fields
     for handler in logger.handlers:
-        handler.handle(record)
+        try:
+            handler.handle(record)
+        except Exception:  # a handler or filter of the program that embeds the member
+            handler.handleError(record)
 
 
 class LineHandler(logging.Handler):

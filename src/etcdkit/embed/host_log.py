@@ -44,4 +44,7 @@ class _ToHost(logging.Handler):
         if fields:
             shown = {name.replace("_", "-"): value for name, value in fields.items()}
             record.msg = f"{record.msg} {json.dumps(shown, ensure_ascii=False, default=str)}"
-        self._host.handle(record)
+        try:
+            self._host.handle(record)
+        except Exception:  # the host's handlers and filters must not stop the member
+            self.handleError(record)

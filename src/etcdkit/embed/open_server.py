@@ -30,6 +30,7 @@ from etcdkit.server.bootstrap.recover import (
     recover,
 )
 from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.core_wait import read_waited_seconds
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.snapshot.scratch import ScratchFolder
@@ -71,6 +72,7 @@ def open_server(
         loop=loop,
         wall_ns=time.time_ns,
         stopwatch=time.perf_counter,
+        waited_for_core=read_waited_seconds,
         random=random.Random(),
         disk=disk,
         scratch=ScratchFolder(folders.snap),

@@ -32,4 +32,5 @@ class Environment:
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger
+    waited_for_core: Callable[[], float | None] = lambda: None  # seconds of this thread in all, if known
     slice_kvs: int = SLICE_KVS  # keys that long work takes in one turn

@@ -1,7 +1,8 @@
 """Pauses: work that kept the event loop busy for long, so that every client had to wait.
 
 All logic runs on one thread, so a piece of work should take a few milliseconds at most. Where work grows with the data,
-its time is measured and noted here. A long one counts in the metric, and a log line names the work.
+its time is measured and noted here. A long one counts in the metric, and a log line names the work. But
+if the process waited for a core during most of that time, the machine is the cause, and the work is not named.
 """
 
 from __future__ import annotations
@@ -10,7 +11,9 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base.isolation import isolated
 from etcdkit.base.log import Duration, log_warn
+from etcdkit.server.core_wait import CoreWait
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import PAUSE_BUCKETS, Histograms
 
@@ -18,12 +21,18 @@ from etcdkit.server.metrics.source import PAUSE_BUCKETS, Histograms
 PAUSE_SECONDS: Final = 0.02
 # A slow disk can make every turn long: the same work is logged at most this often.
 LOGGED_SECONDS: Final = 10.0
+# Shorter waits of the process are normal on a busy machine. This is the default interval of heartbeats.
+WAITING_SECONDS_MIN: Final = 0.1
+WAITING_FOR_CORE: Final = "waiting for a core"
 
 
 class Pauses:
     """The pauses of one member."""
 
-    def __init__(self, histograms: Histograms, log: logging.Logger, clock: Callable[[], float]) -> None:
+    def __init__(
+        self, histograms: Histograms, log: logging.Logger, clock: Callable[[], float], core_wait: CoreWait | None = None
+    ) -> None:
+        self._core_wait = core_wait
         self._histograms = histograms  # those that /metrics shows
         self._log = log
         self._clock = clock
@@ -35,6 +44,13 @@ class Pauses:
         if seconds < PAUSE_SECONDS:
             return
         self.total_seconds += seconds
+        with isolated("the report of a pause"):
+            if self._core_wait is None or self._core_wait.seconds_within(seconds) < seconds / 2:
+                self._report("all requests had to wait for one piece of work", work, seconds, where)
+            elif seconds >= WAITING_SECONDS_MIN:
+                self._report("all requests had to wait: the process waited for a core", WAITING_FOR_CORE, seconds, "")
+
+    def _report(self, text: str, work: str, seconds: float, where: str) -> None:
         if (work,) not in self._histograms:
             self._histograms[(work,)] = Histogram(PAUSE_BUCKETS)
         self._histograms[(work,)].observe(seconds)
@@ -43,5 +59,4 @@ class Pauses:
             return
         self._logged_at[work] = now
         place = {"where": where} if where else {}
-        text = "all requests had to wait for one piece of work"
         log_warn(self._log, text, work=work, took=Duration(seconds), **place)

@@ -24,6 +24,7 @@ from typing import Final
 
 from etcdkit.base.ids import RequestIdGenerator, format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved
+from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn, named
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import Entry
@@ -37,6 +38,7 @@ from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.raft_settings import make_raft_config
+from etcdkit.server.core_wait import CoreWait
 from etcdkit.server.environment import Environment
 from etcdkit.server.leases.leases import Leases
 from etcdkit.server.membership.cluster import ClusterAdministration
@@ -96,7 +98,8 @@ class Server:
         self.recovered, self.backend = recovered, backend
         self.request_ids = RequestIdGenerator(self.member_id, environment.wall_ns() // 10**6)
         self.metrics = MetricsSource(server_id=format_id(self.member_id))
-        self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time)
+        self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
+        self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
         self.passwords = PasswordHasher(settings.bcrypt_cost, self.log)
         self._listener = ApiListener()
         self._conf_state = recovered.snapshot.conf_state
@@ -112,7 +115,7 @@ class Server:
             backend,
             waiting=waiting,
             lease_clock=self._lease_clock,
-            on_granted=self.metrics.lease_ttl_total.observe,
+            on_granted=self._count_lease,
             on_auth_switch=lambda: self._listener.on_status_change(),
         )
         self.store, self.membership, self.auth = self.state.store, self.state.membership, self.state.applier.auth
@@ -303,6 +306,7 @@ class Server:
         """Begin to take part in the cluster. Raise DataInconsistent if the check of the start finds other data."""
         await self.upkeep.check_before_serving(is_new=self.recovered.is_new)
         self._listener = listener
+        self._core_wait.sample()
         self.service.connect(listener)
         self.raft_loop.start(self.service, self, self.peers.network, self.snapshots)
         self._periodic.every(self.settings.tick_seconds, self._tick, "heartbeat")
@@ -443,6 +447,10 @@ class Server:
         self._listener.write_events()
         self._listener.on_status_change()
 
+    @isolated("the metric of leases")
+    def _count_lease(self, ttl: int) -> None:
+        self.metrics.lease_ttl_total.observe(ttl)
+
     def on_pause(self, work: str, seconds: float) -> None:
         self.pauses.note(work, seconds)
 
@@ -456,7 +464,9 @@ class Server:
     # -- time
 
     def _tick(self) -> None:
-        self.heartbeat_delay.tick(self.environment.loop.time())
+        self._core_wait.sample()
+        with isolated("the check of heartbeats"):
+            self.heartbeat_delay.tick(self.environment.loop.time())
         # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
         self.raft_loop.expect_disk_stalls(self.snapshots.is_copying())
         self.raft_loop.tick()

@@ -2,8 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
+
+import pytest
+
+from etcdkit.server.core_wait import CoreWait, read_waited_seconds
 from etcdkit.server.metrics.source import Histograms
 from etcdkit.server.pauses import LOGGED_SECONDS, PAUSE_SECONDS, Pauses
+from tests.patience import PATIENCE_SECONDS
 from tests.unit.log_lines import Lines, logger_with
 
 
@@ -21,3 +29,45 @@ def test_long_work_is_counted_and_logged_now_and_then() -> None:
         now[0] += LOGGED_SECONDS / 2
     assert histograms[("compaction",)].count == 3
     assert [(line["work"], line["took"]) for line in lines.lines] == [("compaction", "50ms"), ("compaction", "70ms")]
+
+
+def test_work_is_not_blamed_for_the_wait_for_a_core():
+    histograms, lines = {}, Lines()
+    now = waited = 0.0
+    core_wait = CoreWait(lambda: now, lambda: waited)
+    pauses = Pauses(histograms, logger_with(lines), lambda: now, core_wait)
+
+    def work(name, seconds, waited_seconds):
+        nonlocal now, waited
+        core_wait.sample()
+        now, waited = now + seconds, waited + waited_seconds
+        core_wait.sample()  # a heartbeat may come before the report
+        pauses.note(name, seconds)
+
+    work("expired v2 keys", 0.5, 0.5)
+    work("heartbeat", 0.0625, 0.0625)
+    work("compaction", 0.25, 0.0625)
+
+    assert list(histograms) == [("waiting for a core",), ("compaction",)]
+    assert [line["msg"] for line in lines.lines] == [
+        "all requests had to wait: the process waited for a core",
+        "all requests had to wait for one piece of work",
+    ]
+
+
+def test_the_system_tells_how_long_a_thread_waited_for_a_core():
+    before = read_waited_seconds()
+    if before is None:
+        pytest.skip("this kernel has no scheduler statistics")
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(cores)})
+    rival = subprocess.Popen(
+        [sys.executable, "-c", f"import time\nwhile time.process_time() < {PATIENCE_SECONDS}: pass"]
+    )
+    try:
+        while read_waited_seconds() < before + 0.05:
+            assert rival.poll() is None
+    finally:
+        os.sched_setaffinity(0, cores)
+        rival.kill()
+        rival.wait()

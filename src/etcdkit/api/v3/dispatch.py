@@ -12,7 +12,8 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.slow_calls import SlowCalls
-from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, EtcdError
+from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, EtcdError, unexpected
+from etcdkit.base.isolation import report_failure
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
@@ -61,7 +62,7 @@ class Dispatcher:
 
     def deliver(self, answers: Sequence[tuple[int, Result]]) -> None:
         """Send the answers of one turn. The sessions flush at the end of the turn."""
-        pop, encode = self._calls.pop, self._header.encode
+        pop = self._calls.pop
         slow = self._slow_calls
         slow_below = 0 if slow is None or not slow.has_old_marks() else self._find_slow(slow)
         for call_id, result in answers:
@@ -69,20 +70,26 @@ class Dispatcher:
             if call_id < slow_below:
                 assert slow is not None
                 slow.tell(call, result, slow.seconds_of(call_id))
-            if isinstance(result, EtcdError):
-                call.fail(result.code, result.text)
-            else:
-                body = result.content
-                header = encode(result.revision)
-                if not isinstance(body, bytes):
-                    size = len(header) + result.size
-                    if size > ANSWER_BYTES_MAX:
-                        refusal = f"grpc: trying to send message larger than max ({size} vs. {ANSWER_BYTES_MAX})"
-                        call.fail(RESOURCE_EXHAUSTED, refusal)
-                    else:
-                        call.respond([header, *body])
-                else:
-                    call.respond(header + body if len(body) < JOINED_BYTES_MAX else [header, body])
+            try:
+                self._respond(call, result)
+            except Exception as error:
+                report_failure("a response", error)
+                refuse(call, unexpected(error))
+
+    def _respond(self, call: Call, result: Result) -> None:
+        if isinstance(result, EtcdError):
+            call.fail(result.code, result.text)
+            return
+        header, body = self._header.encode(result.revision), result.content
+        if isinstance(body, bytes):
+            call.respond(header + body if len(body) < JOINED_BYTES_MAX else [header, body])
+            return
+        size = len(header) + result.size
+        if size > ANSWER_BYTES_MAX:
+            refusal = f"grpc: trying to send message larger than max ({size} vs. {ANSWER_BYTES_MAX})"
+            call.fail(RESOURCE_EXHAUSTED, refusal)
+        else:
+            call.respond([header, *body])
 
     def _find_slow(self, slow: SlowCalls) -> int:
         newest = self._next_call_id - 1

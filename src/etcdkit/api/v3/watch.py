@@ -23,7 +23,8 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.watch_call import ConnectionStreams, WatchCall, size_of
-from etcdkit.base.errors import INTERNAL, NoLeader
+from etcdkit.base.errors import INTERNAL, NoLeader, unexpected
+from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.grpc.call import Call
@@ -151,7 +152,12 @@ class WatchApi:
             if handler.is_paused:
                 handler.keep(items)
                 continue
-            handler.write_all(items)
+            try:
+                handler.write_all(items)
+            except Exception as error:  # the call must end: it has missed events
+                report_failure("a watch response", error)
+                self._fail(handler, INTERNAL, unexpected(error).text)
+                continue
             if handler.is_full:
                 self._block(handler)
         if watches.has_work:

@@ -21,7 +21,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Final, NamedTuple
 
-from etcdkit.server.pauses import PAUSE_SECONDS, Pauses
+from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_SECONDS_MIN, Pauses
 
 # A pause can begin right after a check, so it is measured too short by this time at most.
 CHECK_SECONDS: Final = 0.01
@@ -30,13 +30,11 @@ IDLE_CHECK_SECONDS: Final = 0.1
 IDLE_CPU_SHARE: Final = 0.05
 # A delay is the member's own work if its thread ran for this share of it.
 WORK_CPU_SHARE: Final = 0.75
-# Shorter waits for a core are normal on a busy machine. This is the default interval of heartbeats.
-WAITING_SECONDS_MIN: Final = 0.1
 FRAMES_MAX: Final = 4
 
 OTHER_WORK: Final = "other work"
 PAGE_FAULTS: Final = "reads from the disk"
-# A busy machine, a stopped process, or a system call that blocks.
+# A stopped process, or a system call that blocks.
 WAITING: Final = "waiting for the system"
 
 

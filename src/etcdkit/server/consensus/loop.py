@@ -11,6 +11,7 @@ An entry that takes long to apply (it reads or deletes many keys) gets a slice o
 messages, serializable reads and watches continue. Many entries are spread over turns in the same way.
 
 Any error of the disk or of apply stops the member: `on_failure` is called once, and nothing is acknowledged afterwards.
+Work beside the change of state must not do that: see base.isolation.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
+from etcdkit.base.isolation import report_failure
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
@@ -422,10 +424,7 @@ class RaftLoop:
                 append(outcome)
                 ended = self._stopwatch()
                 if times is not None:
-                    result = outcome[1]
-                    is_good = not isinstance(result, EtcdError) or isinstance(result, Compacted)
-                    if times.note(is_good, ended - began):
-                        times.tell(entry, result, ended - began)
+                    _record(times, entry, outcome[1], ended - began)
             else:
                 self._writes.sync()
                 self._listener.on_conf_change(entry)
@@ -447,6 +446,14 @@ class RaftLoop:
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done
+
+
+def _record(times: Stopwatch, entry: Entry, result: Result | None, seconds: float) -> None:
+    try:
+        if times.note(not isinstance(result, EtcdError) or isinstance(result, Compacted), seconds):
+            times.tell(entry, result, seconds)
+    except Exception as error:
+        report_failure("the metric or log line about an entry", error)
 
 
 def _may_wait_for_answers(effects: Effects) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 
 from etcdkit.base.ids import format_id
+from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn
 from etcdkit.base.version import VERSION
 from etcdkit.server.bootstrap.recover import Recovered
@@ -13,6 +14,7 @@ from etcdkit.state.members.change import ADDED, PROMOTED, REMOVED, UPDATED
 from etcdkit.state.members.versions import parse_version
 
 
+@isolated("the log line about a change of members")
 def log_change(
     log: logging.Logger, result: MembershipChange, *, cluster_id: int, member_id: int, is_new: bool = True
 ) -> None:
@@ -48,6 +50,7 @@ def log_change(
         log_info(log, "updated member", **ids, updated_remote_peer_id=about, updated_remote_peer_urls=urls)
 
 
+@isolated("the log line about the cluster version")
 def log_version(log: logging.Logger, previous: str, version: str, *, cluster_id: int, member_id: int) -> None:
     """Log that the cluster agreed on a version."""
     ids = {"cluster_id": format_id(cluster_id), "local_member_id": format_id(member_id)}

@@ -33,7 +33,7 @@ from etcdkit.base.errors import (
     unexpected,
 )
 from etcdkit.base.ids import RequestIdGenerator
-from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop
@@ -368,9 +368,7 @@ class Service:
 
     def _refuse_read(self, error: Exception) -> EtcdError:
         """Return the error for a read that failed because of a bug. It changed nothing, so the member continues."""
-        if isinstance(error, (InvariantError, StorageError)):
-            raise error
-        self._loop.call_exception_handler({"message": "a read failed", "exception": error})
+        report_failure("a read", error)
         return unexpected(error)
 
     def _check_read(self, read: Read) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from etcdkit.base.isolation import isolated
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb.rpc_pb2 import TxnResponse
 from etcdkit.server.requests.apply_times import ApplyTimes, answer_size
@@ -37,6 +38,7 @@ class SlowReads:
             if result is not None and read.kind in (kinds.RANGE, kinds.TXN):
                 self.tell_one(read, result, seconds)
 
+    @isolated("the log line about a slow read")
     def tell_one(self, read: Read, result: Result, seconds: float) -> None:
         is_range = read.kind == kinds.RANGE
         response = None

@@ -19,6 +19,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import NoSpace, RequestTooLarge, Stopped
+from etcdkit.base.isolation import report_failure
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.requests.service import Service, settle
 from etcdkit.state.apply.applier import Result
@@ -111,12 +112,15 @@ class V2Keys:
             try:
                 respond(result)
             except Exception as error:
-                self._loop.call_exception_handler({"message": "a response of the v2 API failed", "exception": error})
+                report_failure("a response of the v2 API", error)
 
     def wake_watchers(self) -> None:
         """Wake the clients that wait for events of this turn."""
         for watcher in self._v2store.watchers.take_woken():
-            watcher.wake()
+            try:
+                watcher.wake()
+            except Exception as error:
+                report_failure("a response of the v2 API", error)
 
     def propose_sync(self) -> None:
         """Let all members remove expired keys, if this one leads. Called every SYNC_SECONDS."""

@@ -327,3 +327,17 @@ def test_the_copying_lasts_until_the_follower_has_installed_the_snapshot(tmp_pat
             assert not sender.is_copying()
 
     run(scenario())
+
+
+def test_the_export_runs_no_module_of_the_working_directory(tmp_path, monkeypatch):
+    for name in ("random", "lmdb"):
+        (tmp_path / f"{name}.py").write_text("raise SystemExit('a script of the user')")
+    monkeypatch.chdir(tmp_path)
+
+    async def scenario():
+        async with open_leader(tmp_path / "member") as leader:
+            leader.begin()
+            await until(lambda: leader.network.carried or leader.failed)
+            assert leader.failed == []
+
+    run(scenario())

@@ -24,6 +24,7 @@ from typing import Final, NamedTuple
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.isolation import isolated
 from etcdkit.base.log import DEBUG, Duration, format_time, log_debug, log_warn
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.apply.applier import Result
@@ -105,6 +106,7 @@ class SlowCalls:
     def is_slow(self, seconds: float) -> bool:
         return seconds > self._slow_seconds
 
+    @isolated("the log line about a slow call")
     def tell(self, call: Call, result: Result | None, seconds: float) -> None:
         """Log one call. Must come before the answer, after which its message may be gone."""
         stats = stats_of(call.path, call.message, result)

@@ -1,0 +1,33 @@
+"""Isolation: work beside the change of state fails by itself.
+
+Every member applies the same entries, and again after a restart. So if a log line, a metric, a signature or the
+encoding of one answer could stop a member, one request would stop the cluster for good.
+
+    with isolated("the log line about a slow read"): ...       or, before a function without a result: @isolated(...)
+
+Hot paths use `try`, which costs nothing, and call `report_failure`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from etcdkit.base.invariant import InvariantError, StorageError
+
+
+def report_failure(work: str, error: Exception) -> None:
+    """Give `error` to the event loop's handler, which logs it. Raise it again if it says that the state is wrong."""
+    if isinstance(error, InvariantError | StorageError):
+        raise error
+    asyncio.get_running_loop().call_exception_handler({"message": f"{work} failed", "exception": error})
+
+
+@contextmanager
+def isolated(work: str) -> Iterator[None]:
+    """Report an exception of the block, and continue after it."""
+    try:
+        yield
+    except Exception as error:
+        report_failure(work, error)
