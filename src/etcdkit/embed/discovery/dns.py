@@ -25,6 +25,7 @@ from etcdkit.server.bootstrap.url_match import is_address
 
 if TYPE_CHECKING:
     from dns.asyncresolver import Resolver
+    from dns.resolver import Answer
 
 # Go's resolver tries each of up to three servers twice, for 5 s each.
 LOOKUP_SECONDS_MAX: Final = 30.0
@@ -121,6 +122,15 @@ def _join(target: SrvTarget) -> str:
     return f"{host}:{target.port}"
 
 
+def _names_to_try(resolver: Resolver, name: str) -> list[str]:
+    """Return the absolute names for `name` in the order of resolv.conf(5): by `search` or `domain`, and `ndots`."""
+    if name.endswith("."):
+        return [name]
+    searched = [f"{name}.{suffix}" for suffix in resolver.search or [resolver.domain] if str(suffix) != "."]
+    is_tried_first = name.count(".") >= (1 if resolver.ndots is None else resolver.ndots)
+    return [f"{name}.", *searched] if is_tried_first else [*searched, f"{name}."]
+
+
 class Dns:
     """A DNS client that uses the system's resolver, or a given one."""
 
@@ -137,7 +147,7 @@ class Dns:
 
         try:
             resolver = self._resolver or dns.asyncresolver.Resolver()
-            answer = await resolver.resolve(name, "SRV", lifetime=self._seconds_max)
+            answer = await self._search(resolver, name)
         except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
             raise LookupFailed(f"lookup {name}: no such host") from None
         except (dns.exception.DNSException, OSError) as error:
@@ -146,6 +156,25 @@ class Dns:
         return [
             SrvTarget(str(record.target).rstrip("."), record.port, record.priority, record.weight) for record in records
         ]
+
+    async def _search(self, resolver: Resolver, name: str) -> Answer:
+        """Return the SRV records of the first name of the search list that has some.
+
+        dnspython's own search ends at a name that exists without such records, or whose server fails; Go's goes on.
+        """
+        import dns.exception
+        import dns.resolver
+
+        errors: list[dns.exception.DNSException] = []
+        for candidate in _names_to_try(resolver, name):
+            try:
+                return await resolver.resolve(candidate, "SRV", lifetime=self._seconds_max)
+            except dns.exception.Timeout:
+                raise  # the same servers would be asked for the other names
+            except dns.exception.DNSException as error:
+                errors.append(error)
+        # A server's failure says more than the names that do not exist.
+        raise next((each for each in errors if isinstance(each, dns.resolver.NoNameservers)), errors[0])
 
     async def find_address(self, host: str, port: int) -> Address:
         """Return the address of a host name, IPv4 if it has both kinds. Raise LookupFailed."""

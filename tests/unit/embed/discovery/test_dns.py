@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import io
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
 import dns.asyncresolver
+import dns.name
 import pytest
 
 from etcdkit.base.log import silent_logger
@@ -26,6 +28,7 @@ async def resolving(records: dict[str, list[str]]) -> AsyncIterator[tuple[dns.as
     transport, server = await loop.create_datagram_endpoint(lambda: NameServer(records), local_addr=("127.0.0.1", 0))
     resolver = dns.asyncresolver.Resolver(configure=False)
     resolver.nameservers = ["127.0.0.1"]
+    resolver.domain = dns.name.root  # and not that of this machine's name
     resolver.port = transport.get_extra_info("sockname")[1]
     try:
         yield resolver, server
@@ -128,5 +131,28 @@ def test_a_name_server_that_is_not_there() -> None:
         config = Config(name="me", discovery_srv=DOMAIN, initial_advertise_peer_urls=(OWN,))
         with pytest.raises(StartError, match="error querying DNS SRV records for _etcd-server"):
             await find_cluster_in_dns(config, silent_logger(), Dns(resolver, seconds_max=0.1))
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("options", "name", "asked"),
+    [
+        ("search a.test b.test c.test\noptions ndots:5", "_s._tcp.etcd", [".a.test", ".b.test"]),
+        ("search a.test b.test c.test", "_s._tcp.etcd", ["", ".a.test", ".b.test"]),
+        ("domain b.test", "_s._tcp.etcd", ["", ".b.test"]),
+        ("search a.test\noptions ndots:5", "_s._tcp.etcd.b.test.", [".b.test"]),
+    ],
+)
+def test_the_search_list(options: str, name: str, asked: list[str]) -> None:
+    """The name in a.test exists, but without such records."""
+    records = {"_s._tcp.etcd.a.test A": ["127.0.0.1"], "_s._tcp.etcd.b.test SRV": srv(1)}
+
+    async def run() -> None:
+        async with resolving(records) as (resolver, server):
+            resolver.read_resolv_conf(io.StringIO(f"nameserver 127.0.0.1\n{options}\n"))
+            (target,) = await Dns(resolver).find_targets(name)
+        assert target.host == f"m1.{DOMAIN}"
+        assert list(dict.fromkeys(server.asked)) == [f"_s._tcp.etcd{suffix} SRV" for suffix in asked]
 
     asyncio.run(run())
