@@ -71,37 +71,51 @@ async def fetch(
             await connection.wait_closed()
 
 
-async def _connect_url(server: SplitResult, factory: Callable[[], ProtocolT], tls: TlsClient | None) -> ProtocolT:
+async def _connect_url(
+    server: SplitResult, factory: Callable[[], ProtocolT], tls: TlsClient | None, dial_seconds: float | None = None
+) -> ProtocolT:
     host = server.netloc if server.scheme in SOCKET_SCHEMES else server.hostname or ""
-    return await connect(server.scheme, host, server.port or PORTS.get(server.scheme, 0), factory, tls=tls)
+    return await connect(
+        server.scheme, host, server.port or PORTS.get(server.scheme, 0), factory, tls=tls, dial_seconds=dial_seconds
+    )
 
 
 async def open_streams(
-    server: SplitResult, *, tls: TlsClient | None
+    server: SplitResult, *, tls: TlsClient | None, dial_seconds: float | None = None
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to the server of a URL, with `tls` if its scheme needs it. Raise OSError or ValueError."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(loop=loop)
-    protocol = await _connect_url(server, lambda: _KnowsTransport(reader, loop=loop), tls)
+    protocol = await _connect_url(server, lambda: _KnowsTransport(reader, loop=loop), tls, dial_seconds)
     return reader, asyncio.StreamWriter(protocol.transport, protocol, reader, loop)
 
 
 async def connect(
-    scheme: str, host: str, port: int, factory: Callable[[], ProtocolT], *, tls: TlsClient | None
+    scheme: str,
+    host: str,
+    port: int,
+    factory: Callable[[], ProtocolT],
+    *,
+    tls: TlsClient | None,
+    dial_seconds: float | None = None,
 ) -> ProtocolT:
     """Return the protocol that `factory` made, connected. `host` of a unix socket is its path.
 
+    `dial_seconds` does not include the TLS handshake, which has 10 s of its own.
     Raise OSError; ValueError for a name that cannot be looked up, such as a..b.
     """
     if scheme in SECURE_SCHEMES:
         if tls is None:
             raise ConnectionError(f"{scheme}://{host}: TLS is not set up")
-        return await (tls.connect_unix(host, factory) if scheme == "unixs" else tls.connect(host, port, factory))
+        if scheme == "unixs":
+            return await tls.connect_unix(host, factory, dial_seconds=dial_seconds)
+        return await tls.connect(host, port, factory, dial_seconds=dial_seconds)
     loop = asyncio.get_running_loop()
-    if scheme == "unix":
-        _, protocol = await loop.create_unix_connection(factory, host)
-    else:
-        _, protocol = await loop.create_connection(factory, host, port)
+    async with asyncio.timeout(dial_seconds):
+        if scheme == "unix":
+            _, protocol = await loop.create_unix_connection(factory, host)
+        else:
+            _, protocol = await loop.create_connection(factory, host, port)
     return protocol
 
 

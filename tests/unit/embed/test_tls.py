@@ -97,3 +97,15 @@ def test_metrics_with_tls_need_a_certificate() -> None:
     with pytest.raises(StartError, match="must be provided for metrics secure url"):
         check_start(config)
     check_start(replace(config, auto_tls=True))
+
+
+def test_handshakes_of_clients_do_not_hold_up_those_of_peers(config: Config) -> None:
+    async def scenario() -> None:
+        tls = MemberTls(config, logging.getLogger("test"), asyncio.get_running_loop())
+        clients, peers = tls.client_server(HTTPS[0]), tls.peer_server(HTTPS[0])
+        while clients.may_shake(clients.connection(asyncio.Protocol)):
+            pass
+
+        assert peers.may_shake(peers.connection(asyncio.Protocol))
+
+    asyncio.run(scenario())

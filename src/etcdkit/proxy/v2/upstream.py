@@ -98,8 +98,8 @@ class Upstream:
 
     async def _connect(self, url: str) -> UpstreamConnection:
         try:
-            async with asyncio.timeout(self._timeouts.dial):
-                return UpstreamConnection(*await open_streams(split_url(url), tls=self._tls))
+            streams = await open_streams(split_url(url), tls=self._tls, dial_seconds=self._timeouts.dial)
+            return UpstreamConnection(*streams)
         except (OSError, ValueError) as error:
             raise NotSent(str(error) or "i/o timeout") from None
 

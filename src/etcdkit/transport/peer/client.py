@@ -33,9 +33,9 @@ class PeerFailure(Exception):
 
 async def dial(world: World, url: PeerUrl) -> ClientConnection:
     """Return a new connection. Raise OSError or PeerFailure."""
+    seconds = world.timeouts.dial_seconds
     try:
-        async with asyncio.timeout(world.timeouts.dial_seconds):
-            return await connect(url.scheme, url.host, url.port, ClientConnection, tls=world.tls)
+        return await connect(url.scheme, url.host, url.port, ClientConnection, tls=world.tls, dial_seconds=seconds)
     except TimeoutError:
         raise PeerFailure(f"dial {url.authority}: i/o timeout") from None
     except ValueError as error:  # a name that cannot be looked up, such as a..b
@@ -80,7 +80,7 @@ class ConnectionPool:
             connection.ask(head, reader, body, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             async with asyncio.timeout(self._world.timeouts.write_seconds):
                 await connection.wait_writable()
-            return await wait_answer(reader, self._world.timeouts.read_seconds)
+            return await wait_answer(reader, self._world.timeouts.answer_seconds)
         except TimeoutError:
             raise PeerFailure("i/o timeout while writing the request") from None
         finally:

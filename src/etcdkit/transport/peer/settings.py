@@ -13,7 +13,7 @@ from etcdkit.base.version import MIN_CLUSTER_VERSION, VERSION
 READ_TIMEOUT_SECONDS: Final = 5.0
 WRITE_TIMEOUT_SECONDS: Final = 5.0
 REDIAL_SECONDS: Final = 0.1
-# One second and a default election timeout (etcd's peerDialTimeout).
+# One second and a default election timeout (etcd's peerDialTimeout). It is for TCP alone: TLS has its own 10 s.
 DIAL_TIMEOUT_SECONDS: Final = 2.0
 
 
@@ -25,6 +25,14 @@ class Timeouts:
     write_seconds: float = WRITE_TIMEOUT_SECONDS
     redial_seconds: float = REDIAL_SECONDS
     dial_seconds: float = DIAL_TIMEOUT_SECONDS
+
+    @property
+    def answer_seconds(self) -> float:
+        """How long a response may take to begin; etcd has no limit.
+
+        Without TLS this includes the time in the peer's accept queue, so by default it is as long as a handshake.
+        """
+        return 2 * self.read_seconds
 
     @property
     def link_heartbeat_seconds(self) -> float:

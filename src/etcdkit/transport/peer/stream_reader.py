@@ -92,7 +92,7 @@ class StreamReader:
     async def _wait_attached(self, body: StreamBody) -> None:
         """Return when the peer has started the stream. Raise PeerFailure if it refuses."""
         try:
-            async with asyncio.timeout(self._world.timeouts.read_seconds):
+            async with asyncio.timeout(self._world.timeouts.answer_seconds):
                 await body.attached
                 if body.status == 200:
                     return

@@ -34,20 +34,28 @@ class TlsClient:
         self.credentials = credentials
         self.loop = loop
 
-    async def connect(self, host: str, port: int, factory: Callable[[], ProtocolT]) -> ProtocolT:
-        """Return the protocol that `factory` made, connected. Raise OSError."""
-        return await self._open(host, factory, lambda made: self.loop.create_connection(made, host, port))
+    async def connect(
+        self, host: str, port: int, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None
+    ) -> ProtocolT:
+        """Return the protocol that `factory` made, connected. Raise OSError.
 
-    async def connect_unix(self, path: str, factory: Callable[[], ProtocolT]) -> ProtocolT:
+        `dial_seconds` limits the time until TCP is connected. The handshake has a limit of its own, as in etcd.
+        """
+        return await self._open(host, factory, lambda made: self.loop.create_connection(made, host, port), dial_seconds)
+
+    async def connect_unix(
+        self, path: str, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None
+    ) -> ProtocolT:
         """Connect to a unix socket. Its certificate must have the socket's file name, up to a colon."""
         name = certificate_name(path)
-        return await self._open(name, factory, lambda made: self.loop.create_unix_connection(made, path))
+        return await self._open(name, factory, lambda made: self.loop.create_unix_connection(made, path), dial_seconds)
 
-    async def _open(self, name: str, factory: Callable[[], ProtocolT], dial: _Dial) -> ProtocolT:
+    async def _open(self, name: str, factory: Callable[[], ProtocolT], dial: _Dial, seconds: float | None) -> ProtocolT:
         opening = _Opening(self, name, factory)
         connection = TlsConnection(self.loop, opening, is_server=False)
         try:
-            await dial(lambda: connection)
+            async with asyncio.timeout(seconds):
+                await dial(lambda: connection)
             return cast(ProtocolT, await opening.opened_app)
         except BaseException:
             opening.opened_app.cancel()

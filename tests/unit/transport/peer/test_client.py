@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import select
+import socket
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -18,8 +21,11 @@ from etcdkit.transport.peer.client import (
     dial,
     request_head,
 )
+from etcdkit.transport.peer.settings import Timeouts
 from etcdkit.transport.peer.urls import parse_peer_url
+from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport.peer.members import Member, run
+from tests.unit.transport.tls.secure import late_port, secure, settings_of
 
 Ask = Callable[[], Awaitable[HttpAnswer]]
 
@@ -144,3 +150,36 @@ def test_what_an_answer_to_a_post_means(status: int, text: str, failure: type[Pe
     with pytest.raises(PeerFailure) as caught:
         check_post_answer(answer, "/raft", 1)
     assert type(caught.value) is failure
+
+
+def test_the_dial_timeout_does_not_include_the_tls_handshake(tmp_path: Path) -> None:
+    async def body() -> None:
+        one = await Member(tmp_path / "1", 1).start()
+        async with secure(settings_of(tmp_path)) as made, late_port(made.port, 2.5) as port:
+            world = replace(one.network.world, tls=made.client, timeouts=Timeouts(dial_seconds=2.0))
+            connection = await dial(world, parse_peer_url(f"https://127.0.0.1:{port}"))
+            assert connection.is_usable
+            connection.close()
+        await one.stop()
+
+    run(body())
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_the_dial_timeout_ends_the_wait_for_tcp(tmp_path: Path, scheme: str) -> None:
+    """The kernel does not answer connections to a port whose queue is full."""
+
+    async def body() -> None:
+        one = await Member(tmp_path / "1", 1).start()
+        async with secure(settings_of(tmp_path)) as made:
+            world = replace(one.network.world, tls=made.client, timeouts=Timeouts(dial_seconds=0.05))
+            with (
+                socket.create_server(("127.0.0.1", 0), backlog=0) as full,
+                socket.create_connection(full.getsockname()),
+            ):
+                assert select.select([full], [], [], PATIENCE_SECONDS)[0]
+                with pytest.raises(PeerFailure, match=r"^dial .*: i/o timeout$"):
+                    await dial(world, parse_peer_url(f"{scheme}://127.0.0.1:{full.getsockname()[1]}"))
+        await one.stop()
+
+    run(body())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
+from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 
 
 def test_the_headers_are_etcds() -> None:
@@ -23,3 +24,7 @@ def test_a_living_link_is_never_given_up() -> None:
 
     assert times.link_heartbeat_seconds * 3 == times.read_seconds == 5.0
     assert times.probe_seconds == times.idle_seconds == 4.0
+
+
+def test_a_busy_peer_has_as_long_for_its_response_as_for_a_handshake() -> None:
+    assert Timeouts().answer_seconds == HANDSHAKE_SECONDS == 10.0

@@ -6,7 +6,7 @@ import asyncio
 import json
 import logging
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -148,3 +148,22 @@ async def secure(
         async with asyncio.timeout(PATIENCE_SECONDS):
             for app in served:
                 await app.lost.wait()
+
+
+@asynccontextmanager
+async def late_port(port: int, seconds: float) -> AsyncIterator[int]:
+    """Yield a port that passes each connection on to `port` after `seconds`, like the accept queue of a busy member."""
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer), suppress(ConnectionError):
+            while data := await reader.read(65_536):
+                writer.write(data)
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(seconds)
+            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", port)
+            await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer))
+
+    with closing(await asyncio.start_server(relay, "127.0.0.1", 0)) as server:
+        yield server.sockets[0].getsockname()[1]
