@@ -5,16 +5,19 @@
     metrics port    /health, /metrics
 
 The ports are bound before the member starts, so that a port in use fails at once; they accept connections later.
+As in etcd, a client port may be given with both http and https, and then serves both.
 """
 
 from __future__ import annotations
 
 import asyncio
+import functools
 import logging
+from collections.abc import Callable, Sequence
 
 from etcdkit.base.log import log_error, log_info
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.urls import parse_url
+from etcdkit.embed.settings.urls import Url, parse_url
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 
@@ -26,7 +29,7 @@ class Listeners:
         self._config = config
         self._log = log
         self._loop = loop
-        self._all: list[Listener] = []
+        self._all: list[Listener] = []  # One entry for each URL.
         self._muxes: list[Mux] = []
 
     @property
@@ -51,13 +54,11 @@ class Listeners:
     def bind(self) -> None:
         """Raise OSError if a port is not available."""
         config = self._config
-        urls = (
-            *config.listen_client_urls,
-            *config.listen_client_http_urls,
-            *config.listen_peer_urls,
-            *config.listen_metrics_urls,
-        )
-        self._all = [self._make(url) for url in urls]
+        self._all, self._muxes = [], []
+        self._add(config.listen_client_urls, may_share=True)
+        self._add(config.listen_client_http_urls, may_share=True)
+        self._add(config.listen_peer_urls, may_share=False)
+        self._add(config.listen_metrics_urls, may_share=False)
         try:
             self._bind_peers()
             for listener in self._all:
@@ -81,18 +82,37 @@ class Listeners:
         first = len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)
         return self._all[first : first + len(self._config.listen_peer_urls)]
 
-    def _make(self, text: str) -> Listener:
-        url = parse_url(text)
-        slot = len(self._muxes)
-        self._muxes.append(Mux(loop=self._loop, http2=None, http1=None))
+    def _add(self, texts: Sequence[str], *, may_share: bool) -> None:
+        """Add a listener and a mux for each URL. With `may_share`, URLs with the same address have one listener."""
+        shared: dict[tuple[bool, str], tuple[Listener, dict[bool, int]]] = {}
+        for url in map(parse_url, texts):
+            key = (url.is_socket, url.address)
+            is_any_port = not url.is_socket and not int(url.port or 0)
+            if key not in shared or is_any_port or not may_share:
+                slots: dict[bool, int] = {}
+                shared[key] = self._make(url, functools.partial(self._accept, slots)), slots
+            listener, slots = shared[key]
+            slots[url.is_secure] = len(self._muxes)
+            self._all.append(listener)
+            self._muxes.append(Mux(loop=self._loop, http2=None, http1=None))
+
+    def _accept(self, slots: dict[bool, int]) -> asyncio.Protocol:
+        """Return the protocol of a connection. `slots`: the indexes of its port's muxes, by whether they have TLS."""
+        if len(slots) == 2:
+            return self._muxes[slots[False]].connection(secure=self._muxes[slots[True]])
+        (slot,) = slots.values()
+        return self._muxes[slot].connection()
+
+    def _make(self, url: Url, accept: Callable[[], asyncio.Protocol]) -> Listener:
         return Listener(
             "" if url.is_socket else url.hostname,
             0 if url.is_socket else int(url.port or 0),
-            lambda: self._muxes[slot].connection(),
+            accept,
             loop=self._loop,
             unix_path=url.address if url.is_socket else "",
             reuse_port=self._config.socket_reuse_port,
             reuse_address=True,
+            log=self._log,
         )
 
     def connect(self, muxes: list[Mux]) -> None:

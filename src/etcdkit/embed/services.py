@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -48,10 +49,11 @@ class Services:
         metrics = self._late_http(lambda web: web.metrics)
         self._late = [clients, peers, metrics]
         self._peers = PeerServer(server.peers.network, others=peers)
+        self._mux = functools.partial(Mux, loop=loop, log=server.log)
         self.muxes = [
             *self._client_muxes(tls, clients),
             *self._peer_muxes(tls),
-            *(Mux(loop=loop, http2=None, http1=metrics, tls=tls.metrics_server(u)) for u in config.listen_metrics_urls),
+            *(self._mux(http2=None, http1=metrics, tls=tls.metrics_server(u)) for u in config.listen_metrics_urls),
         ]
         self.listener = ApiListener(
             deliver=api.dispatcher.deliver,
@@ -83,9 +85,9 @@ class Services:
                 if secure is None or has_http_ports
                 else BridgedGrpc(grpc, self._bridge(lambda web: web.clients_app))
             )
-            muxes.append(Mux(loop=self._loop, http2=http2, http1=None if has_http_ports else http, tls=secure))
+            muxes.append(self._mux(http2=http2, http1=None if has_http_ports else http, tls=secure))
         for url in config.listen_client_http_urls:
-            muxes.append(Mux(loop=self._loop, http2=None, http1=http, tls=tls.client_http_server(url)))
+            muxes.append(self._mux(http2=None, http1=http, tls=tls.client_http_server(url)))
         return muxes
 
     def _peer_muxes(self, tls: MemberTls) -> list[Mux]:
@@ -95,8 +97,7 @@ class Services:
             secure = tls.peer_server(url)
             http2 = self._grpc if secure is None else BridgedGrpc(self._grpc, self._bridge(lambda web: web.peers_app))
             muxes.append(
-                Mux(
-                    loop=self._loop,
+                self._mux(
                     http2=http2,
                     http1=self._peers,
                     tls=secure,

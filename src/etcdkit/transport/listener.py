@@ -9,8 +9,6 @@ Rules
     connection.
   * 0.0.0.0, [::] and an empty host all mean every address, IPv4 and IPv6 on one socket if the system can do that.
     `localhost` means its IPv4 address. Both as in Go.
-  * If file descriptors run out, the event loop decides: asyncio waits a second, libuv closes the new connections;
-    neither busy-loops. The mux's limit normally prevents this.
   * The file of a unix socket is removed before use, if one was left behind, and after. Go removes any file of that
     name; this removes only sockets: a mistyped flag must not cost data. A file that another program has put in its
     place meanwhile stays.
@@ -22,20 +20,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import socket
 import stat
-from collections.abc import Callable
 from typing import Final
 
-BACKLOG: Final = 1024
+from etcdkit.transport.acceptor import Acceptor, Factory
+
+# The kernel lowers it to net.core.somaxconn, which is what Go asks for.
+BACKLOG: Final = 65_535
 # etcd's keepalive listener: a client that vanished without closing is noticed in a minute or two.
 TCP_KEEPALIVE_SECONDS: Final = 30
 EVERYWHERE: Final = ("", "0.0.0.0", "::")
 # The system silently takes a larger port modulo 65536.
 PORT_MAX: Final = 65_535
-
-Factory = Callable[[], asyncio.BaseProtocol]
 
 
 class Listener:
@@ -52,6 +51,7 @@ class Listener:
         reuse_port: bool = False,
         reuse_address: bool = True,
         backlog: int = BACKLOG,
+        log: logging.Logger | None = None,
     ) -> None:
         self._host = host
         self._port = port
@@ -61,7 +61,8 @@ class Listener:
         self._reuse_port = reuse_port
         self._reuse_address = reuse_address
         self._backlog = backlog
-        self._server: asyncio.AbstractServer | None = None
+        self._log = log
+        self._acceptor: Acceptor | None = None
         self._sock: socket.socket | None = None
         self._file: tuple[int, int] | None = None  # Device and inode of our socket's file.
 
@@ -69,10 +70,8 @@ class Listener:
         """Bind and accept. Raises OSError if the address is in use or does not belong to this machine."""
         self.bind()
         assert self._sock is not None
-        if self._unix_path:
-            self._server = await self._loop.create_unix_server(self._factory, sock=self._sock, backlog=self._backlog)
-        else:
-            self._server = await self._loop.create_server(self._factory, sock=self._sock, backlog=self._backlog)
+        if self._acceptor is None:
+            self._acceptor = Acceptor(self._sock, self._factory, loop=self._loop, log=self._log)
 
     def bind(self) -> None:
         """Bind the address without accepting yet, so that an address in use is reported early."""
@@ -89,11 +88,11 @@ class Listener:
 
     def close(self) -> None:
         """Stop accepting; open connections stay."""
-        if self._server is not None:
-            self._server.close()
+        if self._acceptor is not None:
+            self._acceptor.close()
         if self._sock is not None:
             self._sock.close()
-        self._server = self._sock = None
+        self._acceptor = self._sock = None
         ours, self._file = self._file, None
         with contextlib.suppress(FileNotFoundError):
             if ours is not None and _identify(self._unix_path) == ours:

@@ -5,9 +5,10 @@
 
 Rules
   * At most the length of HTTP/2's preface is examined; all bytes read so far go to the selected server.
+  * A port with and without TLS has two muxes: the plain one hands over what begins with a TLS record.
   * A connection that sends nothing is closed after 120 s (grpc-go's connection timeout).
   * Connections above the limit are closed at once. etcd leaves them in the kernel's queue; neither serves them, but
-    closing lets a client with several endpoints try the next one.
+    closing lets a client with several endpoints try the next one. The first one of a port is logged.
   * The limit is one of file descriptors, not of connections: the system always assigns the lowest free number, so a
     high number means that the process has many files open, on any port. The numbers above the limit are reserved for
     the member's files and its own connections; client ports reserve more, for connections from other members.
@@ -16,15 +17,19 @@ Rules
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import resource
 import sys
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from etcdkit.base.log import log_warn
 from etcdkit.transport.tls import TlsServer
 
 PREFACE: Final = b"PRI * HTTP/2.0"
+# The type of the record with which a TLS client begins.
+TLS_HANDSHAKE: Final = b"\x16"
 FIRST_BYTES_SECONDS: Final = 120.0
 # etcd's reservedInternalFDNum: file descriptors that client connections may not use.
 RESERVED_BY_CLIENTS: Final = 150
@@ -74,7 +79,9 @@ class Mux:
         reserved_descriptors: int = RESERVED_BY_CLIENTS,
         next_descriptor: Callable[[], int] = next_descriptor,
         first_bytes_seconds: float = FIRST_BYTES_SECONDS,
+        log: logging.Logger | None = None,
     ) -> None:
+        self._log = log
         self._loop = loop
         self._http2 = http2
         self._http1 = http1
@@ -85,12 +92,27 @@ class Mux:
         self.undecided: set[FirstBytes] = set()
         self.refused_count = 0
 
-    def connection(self) -> asyncio.Protocol:
-        """Return the protocol of a connection that was just accepted."""
+    def connection(self, secure: Mux | None = None) -> asyncio.Protocol:
+        """Return the protocol of a connection that was just accepted. `secure` is the mux with TLS of the same port."""
         if self._next_descriptor() >= self._limit:
-            self.refused_count += 1
-            return _Refused()
-        return FirstBytes(self) if self._tls is None else self._tls.connection(lambda: FirstBytes(self))
+            return self._turn_away()
+        return FirstBytes(self, secure) if self._tls is None else self.tls_connection()
+
+    def tls_connection(self) -> asyncio.Protocol:
+        """Return the protocol of a connection that is within the limit and begins with TLS."""
+        assert self._tls is not None
+        return self._tls.connection(lambda: FirstBytes(self))
+
+    def _turn_away(self) -> asyncio.Protocol:
+        if self._log is not None and not self.refused_count:
+            log_warn(
+                self._log,
+                "too many open files; new connections are closed until others end",
+                limit=resource.getrlimit(resource.RLIMIT_NOFILE)[0],
+                advice="raise the hard limit of open files (ulimit -Hn, LimitNOFILE=) and restart",
+            )
+        self.refused_count += 1
+        return _Refused()
 
     def connection_count(self) -> int:
         """Return the number of open connections of all protocols."""
@@ -122,8 +144,9 @@ class Mux:
 class FirstBytes(asyncio.Protocol):
     """A connection whose protocol is not known yet."""
 
-    def __init__(self, mux: Mux) -> None:
+    def __init__(self, mux: Mux, secure: Mux | None = None) -> None:
         self._mux = mux
+        self._secure = secure
         self._seen = b""
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
@@ -136,7 +159,11 @@ class FirstBytes(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         assert self._transport is not None
         self._seen += data
-        protocol = self._mux.choose(self._seen)
+        protocol: asyncio.Protocol | None
+        if self._secure is not None and self._seen.startswith(TLS_HANDSHAKE):
+            protocol = self._secure.tls_connection()
+        else:
+            protocol = self._mux.choose(self._seen)
         if protocol is None:
             return
         self._leave()

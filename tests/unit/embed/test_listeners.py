@@ -5,14 +5,22 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from etcdkit.base.log import silent_logger
+from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.listeners import Listeners
+from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.mux import Mux
+from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from tests.certificates import Authority
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import free_port
 from tests.unit.embed.running_server import make_config
 from tests.unit.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
@@ -92,5 +100,40 @@ def test_peers_are_served_before_the_clients(tmp_path: Path) -> None:
         for _, writer in connections:
             writer.close()
         listeners.close()
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("has_http_port", [False, True])
+def test_one_port_with_and_without_tls(tmp_path: Path, has_http_port: bool) -> None:
+    authority = Authority(tmp_path, "ca")
+    pair = authority.issue("member")
+    grpc_address = f"127.0.0.1:{free_port()}"
+    http_address = f"127.0.0.1:{free_port()}" if has_http_port else grpc_address
+    files = {"cert_file": str(pair.cert), "key_file": str(pair.key), "trusted_ca_file": str(authority.cert)}
+    config = make_config(
+        tmp_path,
+        listen_client_urls=(f"http://{grpc_address}", f"https://{grpc_address}"),
+        listen_client_http_urls=(f"http://{http_address}", f"https://{http_address}") if has_http_port else (),
+        listen_peer_urls=(ANY_PORT,),
+        **files,
+    )
+
+    async def scenario() -> None:
+        loop, log = asyncio.get_running_loop(), silent_logger()
+        known = Credentials(TlsSettings(**files), log)
+        stranger = Credentials(TlsSettings(trusted_ca_file=str(authority.cert)), log)
+        etcd = Etcd(config, log)
+        await etcd.start()
+        try:
+            for scheme, context in (("http", None), ("https", known.grpc_context())):
+                url = f"{scheme}://{http_address}/version"
+                assert (await fetch(url, timeout_seconds=None, tls=TlsClient(known, loop=loop))).status == 200
+                with closing(Channel(grpc_address, connect_timeout=PATIENCE_SECONDS, ssl_context=context)) as channel:
+                    assert await channel.unary(b"/etcdserverpb.Maintenance/Status", b"")
+            with pytest.raises(OSError):
+                await fetch(url, timeout_seconds=None, tls=TlsClient(stranger, loop=loop))
+        finally:
+            await etcd.stop()
 
     run(scenario())

@@ -20,6 +20,7 @@ from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
 from etcdkit.cli.etcd.allocator import keep_freed_memory
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
+from etcdkit.cli.etcd.open_files import raise_open_files_limit
 from etcdkit.cli.etcd.start import EXIT_REFUSED, EarlyExit, Prepared, prepare
 from etcdkit.embed.discovery.attempts import FULL
 from etcdkit.embed.sd_notify import notify_ready
@@ -43,6 +44,7 @@ def run_command(arguments: Sequence[str]) -> int:
     if not __debug__:
         print("etcd: the checks that Python's -O removes guard your data; start it without -O", file=sys.stderr)
         return EXIT_REFUSED
+    raise_open_files_limit()
     if len(arguments) > 1 and arguments[1] in SUB_COMMANDS:
         # Imported here because a member does not need it.
         from etcdkit.cli.etcd.proxy_command import run_proxy

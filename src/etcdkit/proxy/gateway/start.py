@@ -56,7 +56,7 @@ async def run_gateway(settings: GatewaySettings, log: logging.Logger) -> None:
         check=_certificate_check(settings, log),
         log=log,
     )
-    listener = Listener(host, port, gateway.accept, loop=asyncio.get_running_loop())
+    listener = Listener(host, port, gateway.accept, loop=asyncio.get_running_loop(), log=log)
     await listener.start()
     try:
         notify_ready(log)

@@ -140,13 +140,13 @@ class GrpcProxy:
         http = HttpServer(app, loop=self._loop)
         self._stack.callback(http.abort)
         if credentials is None:
-            return Mux(loop=self._loop, http2=grpc, http1=http)
+            return Mux(loop=self._loop, http2=grpc, http1=http, log=self._log)
         tls = TlsServer(credentials, self._limiter, loop=self._loop, log=self._log, checks_addresses=False)
         if grpc is None:
-            return Mux(loop=self._loop, http2=None, http1=http, tls=tls)
+            return Mux(loop=self._loop, http2=None, http1=http, tls=tls, log=self._log)
         bridge = HttpBridge(app, loop=self._loop)
         self._stack.callback(bridge.close)
-        return Mux(loop=self._loop, http2=BridgedGrpc(grpc, bridge), http1=http, tls=tls)
+        return Mux(loop=self._loop, http2=BridgedGrpc(grpc, bridge), http1=http, tls=tls, log=self._log)
 
     async def _serve_metrics(self, app: AsgiApp, credentials: Credentials | None) -> None:
         """Serve the HTTP endpoints at --metrics-addr, too."""

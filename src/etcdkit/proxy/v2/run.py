@@ -56,7 +56,7 @@ async def serve_v2_proxy(
     proxy = V2Proxy(director, upstream, is_readonly=config.proxy == READONLY, origins=config.cors, log=log)
     server = HttpServer(proxy, loop=loop)
     await director.refresh()
-    listeners = [_make_listener(url, server, tls, loop) for url in config.listen_client_urls]
+    listeners = [_make_listener(url, server, tls, loop, log) for url in config.listen_client_urls]
     refreshing = loop.create_task(director.keep_refreshing())
     try:
         for url, listener in zip(config.listen_client_urls, listeners, strict=True):
@@ -84,9 +84,11 @@ def _check_tls(config: Config) -> None:
             raise StartError(f"cannot listen on TLS for {url.address}: KeyFile and CertFile are not presented")
 
 
-def _make_listener(text: str, server: HttpServer, tls: MemberTls, loop: asyncio.AbstractEventLoop) -> Listener:
+def _make_listener(
+    text: str, server: HttpServer, tls: MemberTls, loop: asyncio.AbstractEventLoop, log: logging.Logger
+) -> Listener:
     url = parse_url(text)
-    mux = Mux(loop=loop, http2=None, http1=server, tls=tls.client_http_server(text))
+    mux = Mux(loop=loop, http2=None, http1=server, tls=tls.client_http_server(text), log=log)
     if url.is_socket:
         return Listener("", 0, mux.connection, loop=loop, unix_path=url.address)
     return Listener(url.hostname, int(url.port or 0), mux.connection, loop=loop)

@@ -204,6 +204,19 @@ def test_proxies_are_started(tmp_path: Path) -> None:
     assert grpc_proxy.stderr.endswith("listen tcp: address x: missing port in address\n")
 
 
+@pytest.mark.parametrize("arguments", [["--version"], ["gateway", "--help"], ["grpc-proxy", "--help"]], ids=" ".join)
+def test_the_limit_of_open_files_is_raised(arguments: list[str]) -> None:
+    script = (
+        "import resource, sys; from etcdkit.cli.etcd.main import run_command;"
+        "resource.setrlimit(resource.RLIMIT_NOFILE, (100, 900)); run_command(sys.argv);"
+        "print(resource.getrlimit(resource.RLIMIT_NOFILE))"
+    )
+
+    done = subprocess.run([sys.executable, "-c", script, *arguments], capture_output=True, text=True, check=True)
+
+    assert done.stdout.splitlines()[-1] == "(900, 900)"
+
+
 def test_a_refused_start_touches_nothing(tmp_path: Path) -> None:
     done = run_to_the_end(tmp_path, "-m", "etcdkit", "--experimental-enable-v2v3=/v2")
 

@@ -1,0 +1,13 @@
+"""Raises the process's limit of open files, as Go's runtime does: each connection needs one."""
+
+from __future__ import annotations
+
+import contextlib
+import resource
+
+
+def raise_open_files_limit() -> None:
+    """Raise the soft limit, usually 1,024, to the hard one. If the system refuses, it stays."""
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with contextlib.suppress(OSError, ValueError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
