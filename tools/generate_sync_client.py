@@ -1,7 +1,9 @@
 """Generates the synchronous client from the asynchronous one, so that they cannot differ.
 
-python tools/generate_sync_client.py            writes src/etcdkit/client/sync
+python tools/generate_sync_client.py            writes src/etcdkit/client/sync, and its part of client/rpc
 python tools/generate_sync_client.py --check    exit status 1 if it is out of date
+
+A line that only the synchronous form has is a comment in the source: `# sync: ...`.
 """
 
 from __future__ import annotations
@@ -15,6 +17,14 @@ from typing import Final
 CLIENT: Final = Path(__file__).resolve().parent.parent / "src" / "etcdkit" / "client"
 # Written by hand in both halves.
 BY_HAND: Final = ("__init__.py", "runtime.py")
+# Of the thin client: the result and its source. Its pools and watches are written by hand.
+OF_RPC: Final = {
+    "rpc/client.py": "rpc/aio.py",
+    "rpc/hedging.py": "rpc/aio_hedging.py",
+    "rpc/renewal.py": "rpc/aio_renewal.py",
+    "rpc/services.py": "rpc/aio_services.py",
+    "sync/queue.py": "rpc/queue.py",
+}
 WORDS: Final = (
     (r"\bawait ", ""),
     (r"\basync (def|with|for)\b", r"\1"),
@@ -24,21 +34,22 @@ WORDS: Final = (
     (r"\basyncio\.CancelledError\b", "KeyboardInterrupt"),
     (r"^import asyncio\n", ""),
     # Modules of the thin client.
-    (r"\brpc\.aio_watch\b", "rpc.watch"),
+    (r"\brpc\.aio_(\w+)", r"rpc.\1"),
     (r"\brpc\.aio\b", "rpc.client"),
     (r"\brpc\.queue\b", "sync.queue"),
     (r"\bclient\.aio\b", "client.sync"),
-    (r"\bgrpc\.channel import ClientStream\b", "grpc.blocking import BlockingStream"),
-    (r"\bClientStream\b", "BlockingStream"),
+    (r"\bgrpc\.channel import\b", "grpc.blocking import"),
+    (r"\bClient(Stream|Call)\b", r"Blocking\1"),
+    (r"# sync: ", ""),
     (r"\bAsync([A-Z])", r"\1"),
     (r"\ban asynchronous\b", "a synchronous"),
 )
 
 
-def sources() -> dict[str, Path]:
-    """Return the files to convert, by the name of the result."""
-    found = {path.name: path for path in sorted((CLIENT / "aio").glob("*.py")) if path.name not in BY_HAND}
-    return {**found, "queue.py": CLIENT / "rpc" / "queue.py"}
+def sources() -> dict[str, str]:
+    """Return the files to convert, by their results; both are paths below the client's folder."""
+    names = [path.name for path in sorted((CLIENT / "aio").glob("*.py")) if path.name not in BY_HAND]
+    return {**{f"sync/{name}": f"aio/{name}" for name in names}, **OF_RPC}
 
 
 def convert(text: str) -> str:
@@ -55,8 +66,9 @@ def convert(text: str) -> str:
 def main(arguments: list[str]) -> int:
     outdated = []
     for name, source in sources().items():
-        target = CLIENT / "sync" / name
-        text = convert(source.read_text())
+        target = CLIENT / name
+        text = f"# Generated from client/{source} by tools/generate_sync_client.py. Do not edit.\n"
+        text += convert((CLIENT / source).read_text())
         if not target.exists() or target.read_text() != text:
             outdated.append(name)
             if "--check" not in arguments:

@@ -16,11 +16,11 @@ from tests.reference import clean_environment
 HASTY_ETCDCTL: Final = """
 import sys
 from etcdkit.cli.etcdctl.main import main
-from etcdkit.client.rpc import aio_services, services
+from etcdkit.client.rpc import retry
 from etcdkit.transport.grpc import keepalive
 
 keepalive.PING_SECONDS_MIN = 0.2
-services.KEEP_ALIVES_PER_TTL = 3000
+retry.KEEP_ALIVES_PER_TTL = 3000
 sys.exit(main())
 """
 

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 VARIABLE_PREFIX: Final = "ETCDCTL_"
 # gRPC's time limit for one attempt to connect.
 DIAL_SECONDS_UNLIMITED: Final = 20.0
+# As in etcd's client: larger requests are refused without being sent.
+REQUEST_BYTES_DEFAULT: Final = 2 * 1024 * 1024
 
 
 def variable_of(flag_name: str) -> str:
@@ -140,7 +142,6 @@ class Session:
     async def new_async_client(self) -> AsyncRpcClient:
         """Return a client for commands that wait for several things at once. Its calls have no time limit."""
         from etcdkit.client.rpc.aio import AsyncRpcClient
-        from etcdkit.client.rpc.errors import client_error
 
         user, password = self._credentials()
         client = self._make_client(AsyncRpcClient, self.endpoints, user, password, has_time_limit=False)
@@ -148,8 +149,7 @@ class Session:
             if user:
                 await client.authenticate(self.dial_seconds)
         except EtcdError as error:
-            _Reporter(self, self.endpoints[0], iso_time=True)(0, error)
-            raise Exit(BAD_CONNECTION, str(client_error(error))) from None
+            raise Exit(BAD_CONNECTION, str(error)) from None
         return client
 
     def ssl_context(self, side: str = "") -> ssl.SSLContext | None:
@@ -219,6 +219,7 @@ class Session:
                 keepalive=make_keepalive(self.flags.seconds("keepalive-time"), self.flags.seconds("keepalive-timeout")),
                 user=user,
                 password=password,
+                request_bytes_max=REQUEST_BYTES_DEFAULT,
                 report=None if is_quiet else _Reporter(self, named or first, iso_time=iso_time),
             )
         except (EtcdError, ValueError) as error:

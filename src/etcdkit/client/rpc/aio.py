@@ -1,69 +1,68 @@
-"""The asynchronous client, with the same services, rules and errors as the synchronous one (see `client`).
+"""The thin client: sends each call to one of the endpoints, and repeats it if that is safe.
 
-Any number of tasks of one event loop may use it at the same time; connections are shared. Watches, keep-alives and
-snapshots are async iterators.
+    call > round robin over the endpoints: the next one, or if that is not connected the first that is (`pool`)
+         > if it fails, `retry` decides whether to repeat it on another endpoint
+         > if a read is slow, another endpoint is asked, too (`hedging`)
+
+Rules
+  * The synchronous client belongs to one thread; only `interrupt` is for others. The asynchronous one belongs to one
+    event loop, whose tasks may use it at the same time.
+  * The first call connects. If all endpoints fail, the client waits, longer each time, until the call's deadline (for
+    ever if it has none, as etcd's client does).
+  * With a user, the first call authenticates; an expired token is renewed once per call, and before each stream.
+  * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
+    timeout, such as a watch, waits for it for ever.
+  * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
 """
 
 from __future__ import annotations
 
-import asyncio
-import time
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
+from math import inf
 from random import random
-from typing import TYPE_CHECKING
-from weakref import WeakSet
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, AuthNotEnabled, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
+from etcdkit.base.version import VERSION
 from etcdkit.client.rpc import errors, method, retry
+from etcdkit.client.rpc.aio_pool import AsyncConnection as AsyncConnection
+from etcdkit.client.rpc.aio_pool import AsyncPool
 from etcdkit.client.rpc.aio_services import Auth, Cluster, Kv, Leases, Maintenance
-from etcdkit.client.rpc.client import (
-    ANSWER_SECONDS,
-    COMMAND_SECONDS_DEFAULT,
-    DIAL_SECONDS_DEFAULT,
-    USE_DEFAULT,
-    Report,
-    call_metadata,
-    check_size,
-    stream_metadata,
-)
-from etcdkit.client.rpc.dialing import Dialing
+from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
+from etcdkit.client.rpc.log import log_retry
+from etcdkit.client.rpc.method import USE_DEFAULT as USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
-from etcdkit.client.rpc.rotation import Rotation
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.transport.grpc.channel import Channel, ClientStream
+from etcdkit.transport.grpc.client_call import unary_result
 
 if TYPE_CHECKING:
     import ssl
 
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
+    from etcdkit.transport.grpc.channel import ClientStream
     from etcdkit.transport.grpc.keepalive import Keepalive
 
+COMMAND_SECONDS_DEFAULT: Final = 5.0
 
-class AsyncConnection:
-    """One endpoint and its channel. `place`: where it stands in the client's list."""
+Report = Callable[[int, EtcdError], None]
+_VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
 
-    __slots__ = ("place", "endpoint", "channel")
 
-    def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
-        self.place = place
-        self.endpoint = endpoint
-        self.channel = Channel(
-            endpoint.address,
-            connect_timeout=dialing.seconds_max,
-            ssl_context=dialing.ssl_context(endpoint),
-            server_hostname=dialing.server_name,
-            keepalive=dialing.keepalive,
-        )
+def call_metadata(token: bytes) -> list[tuple[bytes, bytes]]:
+    """Return the header fields of every call."""
+    return [_VERSION_FIELD, (b"token", token)] if token else [_VERSION_FIELD]
 
-    async def connect(self) -> None:
-        """Connect unless connected; raises EtcdError with the text of Go's dialer."""
-        try:
-            await self.channel.connect()
-        except EtcdError as error:
-            raise errors.dial_error(self.endpoint.shown, self.endpoint.network, error.__cause__) from error
+
+def stream_metadata(token: bytes, *, needs_leader: bool) -> list[tuple[bytes, bytes]]:
+    """Return the header fields of a streaming call; `needs_leader` makes the server end it if the leader is lost."""
+    fields = call_metadata(token)
+    return [*fields, (b"hasleader", b"true")] if needs_leader else fields
 
 
 class AsyncRpcClient:
@@ -81,21 +80,21 @@ class AsyncRpcClient:
         user: bytes = b"",
         password: bytes = b"",
         report: Report | None = None,
+        request_bytes_max: int | None = None,
     ) -> None:
-        if not endpoints:
-            raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
+        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides."""
         self.endpoints = [Endpoint(text) for text in endpoints]
-        self._dialing = Dialing(dial_timeout, ssl_context=ssl_context, server_name=server_name, keepalive=keepalive)
+        self.health = Health(self.endpoints)
+        dialing = Dialing(dial_timeout, ssl_context=ssl_context, server_name=server_name, keepalive=keepalive)
+        self.pool = AsyncPool(self.health, dialing)
         self._command_timeout = command_timeout
+        self._request_bytes_max = request_bytes_max
         self._user = user
         self._password = password
         self._report = report
-        self._connections: list[AsyncConnection | None] = [None] * len(self.endpoints)
-        self._rotation = Rotation(len(self.endpoints))
         # None: not authenticated yet. b"": the cluster has authentication off, or no user was given.
         self._token: bytes | None = None if user else b""
-        self._authenticating = asyncio.Lock()
-        self._watchers: WeakSet[AsyncWatcher] = WeakSet()
+        self._connection_of: WeakKeyDictionary[ClientStream, AsyncConnection] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
         self.cluster = Cluster(self)
@@ -107,7 +106,7 @@ class AsyncRpcClient:
         from etcdkit.client.rpc.aio_watch import AsyncWatcher
 
         watcher = AsyncWatcher(self, request)
-        self._watchers.add(watcher)
+        self.pool.add_watcher(watcher)
         return watcher
 
     @property
@@ -123,22 +122,20 @@ class AsyncRpcClient:
         renewed = False
         while True:
             try:
-                check_size(body)
-                return target.answer.FromString(await self._attempt(target.path, body, deadline))
+                return target.answer.FromString(await self._attempt(target, body, deadline))
             except EtcdError as error:
-                if self._report is not None:
-                    self._report(attempts, error)
+                self.tell(attempts, error)
                 attempts += 1
-                may_retry = retry.may_retry(error, repeatable=target.repeatable, attempts=attempts)
-                if self._user and retry.is_stale_token(error):
+                may_retry = self._may_retry(error, target.repeatable, attempts, deadline)
+                if self._user and target is not method.AUTH_AUTHENTICATE and retry.is_stale_token(error):
                     may_retry = may_retry or not renewed
                     renewed = True
                     self._token = None
                 if not may_retry:
                     raise errors.client_error(error) from None
-                await self._pause(
-                    retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random()), deadline
-                )
+                log_retry(target.path, error)
+                seconds = retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random())
+                await self.pool.pause(seconds, deadline)
 
     async def open_stream(
         self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True
@@ -151,50 +148,50 @@ class AsyncRpcClient:
             self._token = None
         token = await self._current_token(deadline)
         connection = await self._connected(deadline)
-        return await connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
+        stream = await connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
+        self._connection_of[stream] = connection
+        return stream
 
     async def read_stream(
         self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
     ) -> AsyncGenerator[bytes, None]:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
-        until then a member must be reached."""
-        try:
-            stream = await self.open_stream(path, deadline, needs_leader=needs_leader)
+        until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
+        for attempts in range(1, len(self.endpoints) + 1):
+            stream = None
+            has_begun = False
             try:
+                stream = await self.open_stream(path, deadline, needs_leader=needs_leader)
                 await stream.write(request.SerializeToString())
                 if path != method.WATCH_PATH:  # etcd's gRPC proxy ends a watch with its requests
                     stream.finish_writing()
                 while (message := await stream.read()) is not None:
+                    has_begun = True
                     yield message
+                return
+            except EtcdError as error:
+                if has_begun or attempts == len(self.endpoints) or not self._may_retry(error, True, attempts, deadline):
+                    raise errors.client_error(error) from None
+                self.note_lost(stream, path, error)
             finally:
-                stream.cancel()
-        except EtcdError as error:
-            raise errors.client_error(error) from None
+                if stream is not None:
+                    stream.cancel()
 
     async def authenticate(self, timeout: float | None = USE_DEFAULT) -> None:
         """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
         request = rpc.AuthenticateRequest(name=self._user, password=self._password)
-        deadline = self.deadline(timeout)
         try:
-            connection = await self._connected(deadline)
-            remaining = None if deadline is None else deadline - time.monotonic()
-            body = await connection.channel.unary(
-                method.AUTH_AUTHENTICATE.path, request.SerializeToString(), remaining, call_metadata(b"")
-            )
-        except EtcdError as error:
-            if error.text != AuthNotEnabled.text:
-                raise
+            self._token = (await self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
+        except AuthNotEnabled:
             self._token = b""
-        else:
-            self._token = rpc.AuthenticateResponse.FromString(body).token
 
     async def close(self) -> None:
-        """End all watches, and close all connections."""
-        for watcher in list(self._watchers):
-            watcher.close()
-        for connection in self._connections:
-            if connection is not None:
-                connection.channel.close()
+        """Close all connections."""
+        await self.pool.close()
+
+    # sync: def interrupt(self) -> None:
+    # sync:     """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
+    # sync:     self.pool.interrupt()
 
     async def __aenter__(self) -> AsyncRpcClient:
         return self
@@ -205,64 +202,80 @@ class AsyncRpcClient:
     def deadline(self, timeout: float | None) -> float | None:
         """Return the deadline of a call that starts now, or None."""
         seconds = self._command_timeout if timeout == USE_DEFAULT else timeout
-        return None if seconds is None else time.monotonic() + seconds
+        return None if seconds is None else monotonic() + seconds
 
-    async def _attempt(self, path: bytes, body: bytes, deadline: float | None) -> bytes:
-        token = self._token if self._token is not None else await self._current_token(deadline)
+    def tell(self, attempts: int, error: EtcdError) -> None:
+        if self._report is not None:
+            self._report(attempts, error)
+
+    def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None:
+        """Give the error of a call its reason, and avoid the member if the fault is its own."""
+        errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown))
+        if retry.is_fault_of_member(error):
+            self.health.note_failure(connection.place, error)
+        if error.code == DEADLINE_EXCEEDED:
+            connection.doubt()
+
+    def note_lost(self, stream: ClientStream | None, path: bytes, error: EtcdError) -> None:
+        """A stream has failed, or could not be opened, and another one follows."""
+        if stream is not None:
+            self.note_failure(self._connection_of[stream], error)
+        log_retry(path, error)
+
+    def _may_retry(self, error: EtcdError, repeatable: bool, attempts: int, deadline: float | None) -> bool:
+        left = inf if deadline is None else deadline - monotonic()
+        endpoints = len(self.health.endpoints)
+        return retry.may_retry(error, repeatable=repeatable, attempts=attempts, endpoints=endpoints, seconds_left=left)
+
+    async def _attempt(self, target: Method[Answer], body: bytes, deadline: float | None) -> bytes:
+        if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
+            text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
+            raise EtcdError(text, RESOURCE_EXHAUSTED)
+        token = b"" if target is method.AUTH_AUTHENTICATE else self._token
+        metadata = call_metadata(await self._current_token(deadline) if token is None else token)
         connection = await self._connected(deadline)
-        remaining = None if deadline is None else deadline - time.monotonic()
+        remaining = None if deadline is None else deadline - monotonic()
+        endpoints = len(self.health.endpoints)
         try:
-            answer = await connection.channel.unary(path, body, remaining, call_metadata(token))
+            if endpoints == 1 or not target.is_hedged or remaining is None:
+                answer: bytes | None = await connection.channel.unary(target.path, body, remaining, metadata)
+            else:
+                patience = remaining / endpoints
+                call = await connection.channel.begin(target.path, body, deadline, metadata)
+                answer = unary_result(call.stream) if await call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            if error.code in (UNAVAILABLE, DEADLINE_EXCEEDED):
-                self._rotation.note_failure(connection.place, time.monotonic())
-            if error.code == DEADLINE_EXCEEDED:
-                connection.channel.check_alive(ANSWER_SECONDS)
-            raise errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown)) from None
-        self._rotation.note_success(connection.place)
+            self.note_failure(connection, error)
+            raise
+        if answer is None:
+            from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
+
+            assert deadline is not None
+            read = AsyncHedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
+            return await read.finish(connection, call)
+        self.health.note_success(connection.place)
         return answer
 
     async def _current_token(self, deadline: float | None) -> bytes:
         if self._token is None:
-            async with self._authenticating:
+            async with self.pool.authenticating:
                 if self._token is None:
-                    await self.authenticate(None if deadline is None else max(deadline - time.monotonic(), 0.0))
+                    await self.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
         return self._token or b""
 
     async def _connected(self, deadline: float | None) -> AsyncConnection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds = 0
-        while True:
-            for _ in self.endpoints:
-                if deadline is not None and time.monotonic() >= deadline:
-                    raise errors.wait_error(last_error, self.endpoints)
-                connection = self._next_connection()
-                if connection.channel.is_connected:  # the usual case; a timeout would cost a third of a call
-                    return connection
-                try:
-                    async with asyncio.timeout(None if deadline is None else deadline - time.monotonic()):
-                        await connection.connect()
-                    return connection
-                except EtcdError as error:
-                    last_error = error
-                    self._rotation.note_failure(connection.place, time.monotonic())
-                except TimeoutError:
-                    break  # the deadline has passed for the other endpoints, too
-            await self._pause(retry.reconnect_seconds(rounds), deadline)
+        while deadline is None or monotonic() < deadline:
+            at = self.health.next()
+            ready = self.pool.find_ready(at)
+            if ready is not None:
+                return ready
+            found = await self.pool.dial(at, deadline)
+            if isinstance(found, AsyncConnection):
+                self.health.note_connected(found.place)
+                return found
+            last_error = found or last_error
+            await self.pool.pause(retry.reconnect_seconds(rounds), deadline)
             rounds += 1
-
-    def _next_connection(self) -> AsyncConnection:
-        at = self._rotation.next(time.monotonic())
-        connection = self._connections[at]
-        if connection is None:
-            connection = AsyncConnection(self.endpoints[at], self._dialing, at)
-            self._connections[at] = connection
-        return connection
-
-    @staticmethod
-    async def _pause(seconds: float, deadline: float | None) -> None:
-        if deadline is not None:
-            seconds = min(seconds, deadline - time.monotonic())
-        if seconds > 0:
-            await asyncio.sleep(seconds)
+        raise errors.wait_error(last_error, self.endpoints)

@@ -1,16 +1,20 @@
-"""The services of the asynchronous client: like `services`, but with coroutines."""
+"""The services of an asynchronous client: kv, lease, cluster, maintenance, auth. Each method sends one request.
+
+Keyword arguments are those of the builders in `request`. Each method has a `timeout` in seconds: by default the
+client's own, None waits for ever.
+"""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Iterable
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
-from etcdkit.base.errors import UNAVAILABLE, EtcdError, LeaseNotFound
-from etcdkit.client.rpc import errors, method, retry
+from etcdkit.base.errors import LeaseNotFound
+from etcdkit.client.rpc import method, retry
 from etcdkit.client.rpc import request as build
-from etcdkit.client.rpc.services import KEEP_ALIVES_PER_TTL, REOPEN_SECONDS, USE_DEFAULT
+from etcdkit.client.rpc.aio_renewal import AsyncRenewal
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -28,7 +32,11 @@ class Kv:
         return await self._client.call(method.KV_RANGE, build.range_request(key, **options), timeout)
 
     async def get_stream(self, key: bytes, **options: Any) -> AsyncIterator[rpc.RangeResponse]:
-        """Read a range in parts, which the member builds one by one (see `services.Kv.get_stream`)."""
+        """Read a range in parts, which the member builds one by one: for ranges that are too large for memory.
+
+        Merged they are the response of `get`; header, more and count are in the last one. The options are those of
+        `get`, without sorting. Needs etcdkit or etcd 3.7; others answer UNIMPLEMENTED.
+        """
         request = build.range_request(key, **options)
         messages = self._client.read_stream(method.RANGE_STREAM_PATH, request, needs_leader=not request.serializable)
         async with aclosing(messages):
@@ -92,13 +100,17 @@ class Leases:
     async def leases(self, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseLeasesResponse:
         return await self._client.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest(), timeout)
 
-    async def keep_alive_once(self, lease_id: int) -> rpc.LeaseKeepAliveResponse:
+    def renewal(self, lease_id: int) -> AsyncRenewal:
+        """Return the renewals of a lease, for a caller that chooses their times. It must close them."""
+        return AsyncRenewal(self._client, lease_id)
+
+    async def keep_alive_once(self, lease_id: int, *, timeout: float | None = None) -> rpc.LeaseKeepAliveResponse:
         """Renew a lease once. Raises LeaseNotFound if it does not exist."""
-        async for answer in self._answers(lease_id, once=True):
-            if answer.TTL <= 0:
-                raise LeaseNotFound
-            return answer
-        raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
+        with self.renewal(lease_id) as renewal:
+            answer = await renewal.renew(timeout)
+        if answer.TTL <= 0:
+            raise LeaseNotFound
+        return answer
 
     async def keep_alive(self, lease_id: int) -> AsyncIterator[rpc.LeaseKeepAliveResponse]:
         """Renew a lease for ever, at intervals of a third of its TTL; yields each response, and ends when the lease is
@@ -107,39 +119,10 @@ class Leases:
         The renewals happen while the caller iterates: if it does something else for longer than the TTL, the lease
         expires.
         """
-        failures = 0
-        while True:
-            try:
-                async for answer in self._answers(lease_id):
-                    if answer.TTL <= 0:
-                        return
-                    failures = 0
-                    yield answer
-            except EtcdError as error:
-                failures += 1
-                if not retry.may_renew_again(error, failures=failures):
-                    raise
-            await asyncio.sleep(REOPEN_SECONDS)
-
-    async def _answers(self, lease_id: int, *, once: bool = False) -> AsyncIterator[rpc.LeaseKeepAliveResponse]:
-        body = rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
-        try:
-            stream = await self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH)
-            try:
-                while True:
-                    await stream.write(body)
-                    message = await stream.read()
-                    if message is None:
-                        return
-                    answer = rpc.LeaseKeepAliveResponse.FromString(message)
-                    yield answer
-                    if once or answer.TTL <= 0:
-                        return
-                    await asyncio.sleep(answer.TTL / KEEP_ALIVES_PER_TTL)
-            finally:
-                stream.cancel()
-        except EtcdError as error:
-            raise errors.client_error(error) if error.code != UNAVAILABLE else error from None
+        with self.renewal(lease_id) as renewal:
+            while (answer := await renewal.renew(None)).TTL > 0:
+                yield answer
+                await self._client.pool.pause(answer.TTL / retry.KEEP_ALIVES_PER_TTL)
 
 
 class Cluster:
@@ -224,11 +207,11 @@ class Maintenance:
 
     async def snapshot(self, open_timeout: float | None = None) -> AsyncIterator[rpc.SnapshotResponse]:
         """Stream the member's database; the last message is the SHA-256 of the rest. `open_timeout`: seconds until a
-        member must be reached."""
+        member must be reached. It needs no leader: a snapshot is most wanted when the quorum is lost."""
         deadline = self._client.deadline(open_timeout)
-        async with aclosing(
-            self._client.read_stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), needs_leader=False, deadline=deadline)
-        ) as messages:
+        request = rpc.SnapshotRequest()
+        messages = self._client.read_stream(method.SNAPSHOT_PATH, request, needs_leader=False, deadline=deadline)
+        async with aclosing(messages):
             async for message in messages:
                 yield rpc.SnapshotResponse.FromString(message)
 

@@ -13,8 +13,7 @@ from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.client.rpc import errors, method
-from etcdkit.client.rpc.watch import REOPEN_SECONDS
+from etcdkit.client.rpc import errors, method, retry
 from etcdkit.client.rpc.watch_state import WatchState
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -34,7 +33,13 @@ class AsyncWatcher:
         self._opening_limit: asyncio.Timeout | None = None  # with it, `close` ends an attempt to open the stream
         self._stream: ClientStream | None = None
         self._kept: rpc.WatchResponse | None = None  # read by `start`
+        self._refusals = 0  # of tokens, in a row
         self._loop = asyncio.get_running_loop()
+
+    @property
+    def state(self) -> WatchState:
+        """How far the watch has come."""
+        return self._state
 
     async def start(self, timeout: float | None = None) -> None:
         """Return once the server watches: changes from now on are seen. Raises EtcdError if that takes too long."""
@@ -64,13 +69,16 @@ class AsyncWatcher:
             if message is None:
                 raise EtcdError("the server ended the watch stream", UNAVAILABLE)
         except EtcdError as error:
-            self._stream = None
+            lost, self._stream = self._stream, None
             if self._state.canceled:
                 return None
-            if error.code != UNAVAILABLE:
+            self._refusals += retry.is_stale_token(error)
+            if not retry.may_resume(error, failures=self._refusals, endpoints=len(self._client.endpoints)):
                 raise errors.client_error(error) from None
-            await asyncio.sleep(REOPEN_SECONDS)
+            self._client.note_lost(lost, method.WATCH_PATH, error)
+            await asyncio.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
+        self._refusals = 0
         return self._state.take(rpc.WatchResponse.FromString(message))
 
     async def request_progress(self) -> None:

@@ -1,13 +1,15 @@
-"""The synchronous client: blocking calls, one thread, no event loop. The command line tools use it.
+# Generated from client/rpc/aio.py by tools/generate_sync_client.py. Do not edit.
+"""The thin client: sends each call to one of the endpoints, and repeats it if that is safe.
 
-    call > round robin over the endpoints: the next one that can be reached
+    call > round robin over the endpoints: the next one, or if that is not connected the first that is (`pool`)
          > if it fails, `retry` decides whether to repeat it on another endpoint
+         > if a read is slow, another endpoint is asked, too (`hedging`)
 
 Rules
-  * A client belongs to one thread. Threads that make calls at the same time need a client each. Only `interrupt` is for
-    other threads.
-  * The first call connects. An endpoint that refuses is skipped until all have refused; then the client waits, longer
-    each time, until the call's deadline (for ever if it has none, as etcd's client does).
+  * The synchronous client belongs to one thread; only `interrupt` is for others. The asynchronous one belongs to one
+    event loop, whose tasks may use it at the same time.
+  * The first call connects. If all endpoints fail, the client waits, longer each time, until the call's deadline (for
+    ever if it has none, as etcd's client does).
   * With a user, the first call authenticates; an expired token is renewed once per call, and before each stream.
   * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
     timeout, such as a watch, waits for it for ever.
@@ -16,54 +18,41 @@ Rules
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
+from math import inf
 from random import random
+from time import monotonic
 from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, UNAVAILABLE, AuthNotEnabled, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
 from etcdkit.base.version import VERSION
 from etcdkit.client.rpc import errors, method, retry
-from etcdkit.client.rpc.dialing import Dialing
+from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
+from etcdkit.client.rpc.log import log_retry
+from etcdkit.client.rpc.method import USE_DEFAULT as USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
-from etcdkit.client.rpc.rotation import Rotation
+from etcdkit.client.rpc.pool import Connection as Connection
+from etcdkit.client.rpc.pool import Pool
 from etcdkit.client.rpc.services import Auth, Cluster, Kv, Leases, Maintenance
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
+from etcdkit.transport.grpc.client_call import unary_result
 
 if TYPE_CHECKING:
     import ssl
 
     from etcdkit.client.rpc.watch import Watcher
+    from etcdkit.transport.grpc.blocking import BlockingStream
     from etcdkit.transport.grpc.keepalive import Keepalive
 
-# As in etcd's client: larger requests are refused without being sent.
-SEND_BYTES_MAX: Final = 2 * 1024 * 1024
-DIAL_SECONDS_DEFAULT: Final = 2.0
 COMMAND_SECONDS_DEFAULT: Final = 5.0
-# A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
-IDLE_SECONDS: Final = 0.05
-LOOK_SECONDS: Final = 0.001
-# How soon a client that pauses notices `interrupt`.
-NOTICE_SECONDS: Final = 0.2
-# How long a connection is waited for if the last call had no answer.
-ANSWER_SECONDS: Final = 1.0
-# The default for timeouts: the client's own timeout (None means: wait for ever).
-USE_DEFAULT: Final = -1.0
 
 Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
-
-
-def check_size(body: bytes) -> None:
-    """Refuse a request that is too large, with a clearer error than the server's."""
-    if len(body) > SEND_BYTES_MAX:
-        raise EtcdError(
-            f"trying to send message larger than max ({len(body)} vs. {SEND_BYTES_MAX})", RESOURCE_EXHAUSTED
-        )
 
 
 def call_metadata(token: bytes) -> list[tuple[bytes, bytes]]:
@@ -75,63 +64,6 @@ def stream_metadata(token: bytes, *, needs_leader: bool) -> list[tuple[bytes, by
     """Return the header fields of a streaming call; `needs_leader` makes the server end it if the leader is lost."""
     fields = call_metadata(token)
     return [*fields, (b"hasleader", b"true")] if needs_leader else fields
-
-
-class Connection:
-    """One endpoint and its channel. `place`: where it stands in the client's list."""
-
-    __slots__ = ("place", "endpoint", "channel", "is_doubtful", "_dial_seconds", "_used_at")
-
-    def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
-        self.place = place
-        self.endpoint = endpoint
-        self.is_doubtful = False  # a call had no answer in time: the server may hang
-        self._dial_seconds = dialing.seconds_max
-        self._used_at = time.monotonic()
-        self.channel = BlockingChannel(
-            endpoint.address,
-            connect_timeout=dialing.seconds_max,
-            ssl_context=dialing.ssl_context(endpoint),
-            server_hostname=dialing.server_name,
-            keepalive=dialing.keepalive,
-        )
-
-    def connect(self, deadline: float | None) -> None:
-        """Connect unless connected, until `deadline` at the latest; raises EtcdError with the text of Go's dialer."""
-        if self.is_doubtful:
-            self.is_doubtful = False
-            self.channel.check_alive(ANSWER_SECONDS)
-        now = time.monotonic()
-        if now - self._used_at > IDLE_SECONDS:
-            self._notice_loss(now)
-        self._used_at = now
-        if self.channel.is_connected:
-            return
-        seconds = self._dial_seconds if deadline is None else min(self._dial_seconds, max(deadline - now, LOOK_SECONDS))
-        try:
-            self.channel.connect(seconds)
-        except EtcdError as error:
-            raise errors.dial_error(self.endpoint.shown, self.endpoint.network, error.__cause__) from error
-        self._wait_settings(now + seconds)
-
-    def _wait_settings(self, deadline: float) -> None:
-        """Wait for the server's first bytes: only they prove that there is an HTTP/2 server. Without them, a call that
-        is lost with the connection could have been executed, and could not be repeated."""
-        try:
-            self.channel.wait_input(deadline)
-        except TimeoutError as error:
-            self.channel.close()
-            raise errors.preface_error(error, self.endpoint.shown) from None
-        if not self.channel.is_connected:
-            raise errors.preface_error(self.channel.lost_by, self.endpoint.shown)
-
-    def _notice_loss(self, now: float) -> None:
-        """Read what has arrived while the client was idle: only a read shows that the server has closed the connection.
-        A write that is lost with the connection could not be repeated."""
-        try:
-            self.channel.wait_input(now + LOOK_SECONDS)
-        except TimeoutError:
-            pass
 
 
 class RpcClient:
@@ -149,20 +81,21 @@ class RpcClient:
         user: bytes = b"",
         password: bytes = b"",
         report: Report | None = None,
+        request_bytes_max: int | None = None,
     ) -> None:
-        if not endpoints:
-            raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
+        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides."""
         self.endpoints = [Endpoint(text) for text in endpoints]
-        self._dialing = Dialing(dial_timeout, ssl_context=ssl_context, server_name=server_name, keepalive=keepalive)
+        self.health = Health(self.endpoints)
+        dialing = Dialing(dial_timeout, ssl_context=ssl_context, server_name=server_name, keepalive=keepalive)
+        self.pool = Pool(self.health, dialing)
         self._command_timeout = command_timeout
+        self._request_bytes_max = request_bytes_max
         self._user = user
         self._password = password
         self._report = report
-        self._connections: list[Connection | None] = [None] * len(self.endpoints)
-        self._rotation = Rotation(len(self.endpoints))
         # None: not authenticated yet. b"": the cluster has authentication off, or no user was given.
         self._token: bytes | None = None if user else b""
-        self._is_over = False  # set by `interrupt`
+        self._connection_of: WeakKeyDictionary[BlockingStream, Connection] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
         self.cluster = Cluster(self)
@@ -173,7 +106,9 @@ class RpcClient:
         """Watch a range; build the request with `etcdkit.client.rpc.request.watch_request`."""
         from etcdkit.client.rpc.watch import Watcher
 
-        return Watcher(self, request)
+        watcher = Watcher(self, request)
+        self.pool.add_watcher(watcher)
+        return watcher
 
     @property
     def rpc(self) -> RpcClient:
@@ -188,53 +123,74 @@ class RpcClient:
         renewed = False
         while True:
             try:
-                check_size(body)
-                return target.answer.FromString(self._attempt(target.path, body, deadline))
+                return target.answer.FromString(self._attempt(target, body, deadline))
             except EtcdError as error:
                 self.tell(attempts, error)
                 attempts += 1
-                may_retry = retry.may_retry(error, repeatable=target.repeatable, attempts=attempts)
+                may_retry = self._may_retry(error, target.repeatable, attempts, deadline)
                 if self._user and target is not method.AUTH_AUTHENTICATE and retry.is_stale_token(error):
                     may_retry = may_retry or not renewed
                     renewed = True
                     self._token = None
                 if not may_retry:
                     raise errors.client_error(error) from None
-                self._pause(
-                    retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random()), deadline
-                )
+                log_retry(target.path, error)
+                seconds = retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random())
+                self.pool.pause(seconds, deadline)
 
     def open_stream(self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True) -> BlockingStream:
-        """Start a streaming call on the next endpoint, with a new token; raises the gRPC status unchanged."""
+        """Start a streaming call on the next endpoint, with a new token; raises the gRPC status unchanged.
+
+        Streams that are started at the same time share the token.
+        """
         if self._user:
             self._token = None
-        metadata = stream_metadata(self._current_token(deadline), needs_leader=needs_leader)
-        return self._connected(deadline).channel.stream(path, metadata)
+        token = self._current_token(deadline)
+        connection = self._connected(deadline)
+        stream = connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
+        self._connection_of[stream] = connection
+        return stream
+
+    def read_stream(
+        self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
+    ) -> Generator[bytes, None]:
+        """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
+        until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
+        for attempts in range(1, len(self.endpoints) + 1):
+            stream = None
+            has_begun = False
+            try:
+                stream = self.open_stream(path, deadline, needs_leader=needs_leader)
+                stream.write(request.SerializeToString())
+                if path != method.WATCH_PATH:  # etcd's gRPC proxy ends a watch with its requests
+                    stream.finish_writing()
+                while (message := stream.read()) is not None:
+                    has_begun = True
+                    yield message
+                return
+            except EtcdError as error:
+                if has_begun or attempts == len(self.endpoints) or not self._may_retry(error, True, attempts, deadline):
+                    raise errors.client_error(error) from None
+                self.note_lost(stream, path, error)
+            finally:
+                if stream is not None:
+                    stream.cancel()
 
     def authenticate(self, timeout: float | None = USE_DEFAULT) -> None:
         """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
         request = rpc.AuthenticateRequest(name=self._user, password=self._password)
-        self._token = b""
         try:
-            self._token = self.call(method.AUTH_AUTHENTICATE, request, timeout).token
+            self._token = (self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
         except AuthNotEnabled:
-            pass
-        except EtcdError:
-            self._token = None
-            raise
+            self._token = b""
 
     def close(self) -> None:
         """Close all connections."""
-        for connection in self._connections:
-            if connection is not None:
-                connection.channel.close()
+        self.pool.close()
 
     def interrupt(self) -> None:
         """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
-        self._is_over = True
-        for connection in self._connections:
-            if connection is not None:
-                connection.channel.interrupt()
+        self.pool.interrupt()
 
     def __enter__(self) -> RpcClient:
         return self
@@ -245,69 +201,80 @@ class RpcClient:
     def deadline(self, timeout: float | None) -> float | None:
         """Return the deadline of a call that starts now, or None."""
         seconds = self._command_timeout if timeout == USE_DEFAULT else timeout
-        return None if seconds is None else time.monotonic() + seconds
+        return None if seconds is None else monotonic() + seconds
 
     def tell(self, attempts: int, error: EtcdError) -> None:
         if self._report is not None:
             self._report(attempts, error)
 
-    def _attempt(self, path: bytes, body: bytes, deadline: float | None) -> bytes:
-        metadata = call_metadata(self._current_token(deadline))
+    def note_failure(self, connection: Connection, error: EtcdError) -> None:
+        """Give the error of a call its reason, and avoid the member if the fault is its own."""
+        errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown))
+        if retry.is_fault_of_member(error):
+            self.health.note_failure(connection.place, error)
+        if error.code == DEADLINE_EXCEEDED:
+            connection.doubt()
+
+    def note_lost(self, stream: BlockingStream | None, path: bytes, error: EtcdError) -> None:
+        """A stream has failed, or could not be opened, and another one follows."""
+        if stream is not None:
+            self.note_failure(self._connection_of[stream], error)
+        log_retry(path, error)
+
+    def _may_retry(self, error: EtcdError, repeatable: bool, attempts: int, deadline: float | None) -> bool:
+        left = inf if deadline is None else deadline - monotonic()
+        endpoints = len(self.health.endpoints)
+        return retry.may_retry(error, repeatable=repeatable, attempts=attempts, endpoints=endpoints, seconds_left=left)
+
+    def _attempt(self, target: Method[Answer], body: bytes, deadline: float | None) -> bytes:
+        if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
+            text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
+            raise EtcdError(text, RESOURCE_EXHAUSTED)
+        token = b"" if target is method.AUTH_AUTHENTICATE else self._token
+        metadata = call_metadata(self._current_token(deadline) if token is None else token)
         connection = self._connected(deadline)
-        remaining = None if deadline is None else deadline - time.monotonic()
+        remaining = None if deadline is None else deadline - monotonic()
+        endpoints = len(self.health.endpoints)
         try:
-            answer = connection.channel.unary(path, body, remaining, metadata)
+            if endpoints == 1 or not target.is_hedged or remaining is None:
+                answer: bytes | None = connection.channel.unary(target.path, body, remaining, metadata)
+            else:
+                patience = remaining / endpoints
+                call = connection.channel.begin(target.path, body, deadline, metadata)
+                answer = unary_result(call.stream) if call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            if error.code in (UNAVAILABLE, DEADLINE_EXCEEDED):
-                self._rotation.note_failure(connection.place, time.monotonic())
-                connection.is_doubtful = error.code == DEADLINE_EXCEEDED
-            raise errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown)) from None
-        self._rotation.note_success(connection.place)
+            self.note_failure(connection, error)
+            raise
+        if answer is None:
+            from etcdkit.client.rpc.hedging import HedgedRead
+
+            assert deadline is not None
+            read = HedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
+            return read.finish(connection, call)
+        self.health.note_success(connection.place)
         return answer
 
     def _current_token(self, deadline: float | None) -> bytes:
         if self._token is None:
-            self.authenticate(None if deadline is None else max(deadline - time.monotonic(), 0.0))
+            with self.pool.authenticating:
+                if self._token is None:
+                    self.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
         return self._token or b""
 
     def _connected(self, deadline: float | None) -> Connection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds = 0
-        while True:
-            for _ in self.endpoints:
-                self._check_open()
-                if deadline is not None and time.monotonic() >= deadline:
-                    raise errors.wait_error(last_error, self.endpoints)
-                connection = self._next_connection()
-                try:
-                    connection.connect(deadline)
-                except EtcdError as error:
-                    last_error = error
-                    self._rotation.note_failure(connection.place, time.monotonic())
-                else:
-                    self._check_open()
-                    return connection
-            self._pause(retry.reconnect_seconds(rounds), deadline)
+        while deadline is None or monotonic() < deadline:
+            at = self.health.next()
+            ready = self.pool.find_ready(at)
+            if ready is not None:
+                return ready
+            found = self.pool.dial(at, deadline)
+            if isinstance(found, Connection):
+                self.health.note_connected(found.place)
+                return found
+            last_error = found or last_error
+            self.pool.pause(retry.reconnect_seconds(rounds), deadline)
             rounds += 1
-
-    def _check_open(self) -> None:
-        """Raise EtcdError after `interrupt`."""
-        if self._is_over:
-            self.close()
-            raise errors.closed_error()
-
-    def _next_connection(self) -> Connection:
-        at = self._rotation.next(time.monotonic())
-        connection = self._connections[at]
-        if connection is None:
-            connection = Connection(self.endpoints[at], self._dialing, at)
-            self._connections[at] = connection
-        return connection
-
-    def _pause(self, seconds: float, deadline: float | None) -> None:
-        until = time.monotonic() + seconds
-        if deadline is not None:
-            until = min(until, deadline)
-        while not self._is_over and (remaining := until - time.monotonic()) > 0:
-            time.sleep(min(remaining, NOTICE_SECONDS))
+        raise errors.wait_error(last_error, self.endpoints)

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     import ssl
 
     from etcdkit.client.rpc.endpoint import Endpoint
     from etcdkit.transport.grpc.keepalive import Keepalive
+
+DIAL_SECONDS_DEFAULT: Final = 2.0
+# How long a ping is waited for if the last call had no answer.
+ANSWER_SECONDS: Final = 1.0
 
 
 class Dialing:

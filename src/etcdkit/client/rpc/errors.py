@@ -12,7 +12,8 @@ import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
+from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, INVALID_ARGUMENT, UNAVAILABLE, EtcdError
+from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.endpoint import Endpoint
@@ -22,6 +23,13 @@ CANCELED_TEXT: Final = "context canceled"
 RPC_PREFIX: Final = "rpc error: code = "
 # The error of the first call if a client has no endpoints.
 NO_ENDPOINTS_TEXT: Final = "etcdclient: no available endpoints"
+CLOSED_REASON: Final = "the client was closed"
+
+
+class InvalidEndpoint(EtcdError, ValueError):
+    """No endpoint of the client is an address."""
+
+    code = INVALID_ARGUMENT
 
 
 def rpc_text(error: EtcdError) -> str:
@@ -31,7 +39,7 @@ def rpc_text(error: EtcdError) -> str:
 
 def client_error(error: EtcdError) -> EtcdError:
     """Return the client's error for a status. An error that is the client's already stays as it is."""
-    if error.text.startswith(RPC_PREFIX):
+    if error.text.startswith(RPC_PREFIX) or isinstance(error, InvalidEndpoint):
         return error
     known = find_class(error.text)
     if known is not None:
@@ -62,7 +70,7 @@ def call_reason(error: EtcdError, address: str) -> str:
     """Return in plain words why a call at `address` has failed; nothing if the server has said it."""
     if error.code == DEADLINE_EXCEEDED:
         return f"no answer in time from {address}"
-    return f"connection lost: {address}" if error.text == "transport is closing" else ""
+    return f"connection lost: {address}" if error.text == CONNECTION_LOST_TEXT else ""
 
 
 def dial_error(address: str, network: str, cause: BaseException | None) -> EtcdError:
@@ -94,9 +102,9 @@ def find_errno(cause: BaseException | None) -> int:
     return cause.errno or (int(first) if first.isdecimal() else 0)
 
 
-def preface_error(cause: OSError | None, address: str) -> EtcdError:
+def preface_error(cause: BaseException | None, address: str) -> EtcdError:
     """Return the error for a connection that ended before the server's first bytes; None: the server closed it."""
-    reason = "EOF" if cause is None else cause.strerror or str(cause)
+    reason = "EOF" if cause is None else getattr(cause, "strerror", None) or str(cause)
     if isinstance(cause, TimeoutError):
         reason = "i/o timeout"
     elif cause is not None and hasattr(cause, "reason"):  # an ssl.SSLError: for example, a certificate is missing
@@ -118,7 +126,7 @@ def handshake_reason(reason: str | None, verify_message: str) -> str:
 
 def closed_error() -> EtcdError:
     """Return the error of a call whose client another thread has closed."""
-    return with_reason(EtcdError(CANCELED_TEXT, CANCELED), "the client was closed")
+    return with_reason(EtcdError(CANCELED_TEXT, CANCELED), CLOSED_REASON)
 
 
 def wait_error(last_dial: EtcdError | None, endpoints: Sequence[Endpoint] = ()) -> EtcdError:

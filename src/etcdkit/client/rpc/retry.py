@@ -1,25 +1,58 @@
-"""Retry rules: decides whether a failed call is repeated, and after which pause. The clients do the waiting.
+"""Retry rules of both clients and of etcdctl: which failed calls are repeated, and after which pause.
 
-Rules
-  * A read may be repeated if no server answered it (UNAVAILABLE).
-  * A write may be repeated only if it was certainly never sent: a lost connection may have delivered it.
-  * A call may be repeated if it was refused because users or roles changed after its permissions were checked.
-  * A keep-alive goes on if its member is lost or its token has expired.
-  * A quorum of the endpoints is tried before the first pause.
+    failure                                       write   read   watch   keep-alive
+    never sent                                    yes     yes    yes     yes
+    UNAVAILABLE: member lost, no leader ...       no      yes    yes     yes
+    ended without a status                        no      yes    yes     yes
+    other INTERNAL                                no      no     yes     yes
+    the member's own deadline or cancellation     no      yes    no      yes
+    refused by a learner, with other endpoints    yes     yes    yes     yes
+    users or roles changed after the check        yes     yes    a few   a few
+    token expired, with a user                    once    once   a few   a few
+    refused for good: permission, password ...    no      no     no      no
+    anything else                                 no      no     no      yes
 
-Upstream: client/v3/retry.go, retry_interceptor.go.
+A write is repeated only if it was certainly not carried out. A quorum of the endpoints is tried before the first pause.
+
+Unlike etcd's client, this one does not repeat a write that the member has cancelled (it may have been applied), goes on
+with a watch whose member has no leader, and ends a keep-alive that is refused for good.
+
+Upstream: client/v3/retry.go, retry_interceptor.go, isHaltErr in client.go, recvKeepAliveLoop in lease.go.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.errors import UNAVAILABLE, AuthOldRevision, EtcdError, InvalidAuthToken, UserEmpty
+from etcdkit.base.errors import (
+    CANCELED,
+    DEADLINE_EXCEEDED,
+    INTERNAL,
+    INVALID_ARGUMENT,
+    PERMISSION_DENIED,
+    UNAUTHENTICATED,
+    UNAVAILABLE,
+    UNIMPLEMENTED,
+    AuthOldRevision,
+    EtcdError,
+    InvalidAuthToken,
+    NotSupportedForLearner,
+    UserEmpty,
+)
+from etcdkit.client.rpc.errors import CLOSED_REASON
+from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT, NO_TRAILERS_TEXT
 
 # As in etcd's client: after so many failures on so many endpoints, a call will not succeed.
 ATTEMPTS_MAX: Final = 100
-# If a keep-alive is refused so often in a row, each time with a new token, other tokens will not help.
+# If a stream is refused so often in a row, each time with a new token, other tokens will not help.
 TOKENS_MAX: Final = 3
+# A lease is renewed after a third of its TTL: two attempts may fail before it expires.
+KEEP_ALIVES_PER_TTL: Final = 3
+# As in etcd's client: the pauses before a lost stream is opened again.
+WATCH_PAUSE_SECONDS: Final = 0.1
+KEEP_ALIVE_PAUSE_SECONDS: Final = 0.5
+# A member rounds the deadline of a call. If it reports one that is closer than this to the caller's, it is the same.
+SAME_DEADLINE_SECONDS: Final = 0.1
 PAUSE_SECONDS: Final = 0.025
 PAUSE_JITTER_FRACTION: Final = 0.10
 # The pauses between attempts to connect. gRPC's grow to two minutes, which is too long for who holds a lease.
@@ -27,29 +60,54 @@ RECONNECT_SECONDS_FIRST: Final = 1.0
 RECONNECT_GROWTH: Final = 1.6
 RECONNECT_SECONDS_MAX: Final = 2.0
 # Errors of a write that was never sent.
-NEVER_SENT_TEXTS: Final = ("there is no address available", "there is no connection available")
+NEVER_SENT_TEXTS: Final = ("there is no address available", NEVER_SENT_TEXT)
+# The codes of refusals that every member would repeat.
+_FINAL_CODES: Final = (INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED, UNIMPLEMENTED)
 
 
-def may_retry(error: EtcdError, *, repeatable: bool, attempts: int) -> bool:
+def may_retry(
+    error: EtcdError, *, repeatable: bool, attempts: int, endpoints: int = 1, seconds_left: float = 0.0
+) -> bool:
     """Return whether to repeat a call that has failed `attempts` times, last with `error`."""
-    if attempts >= ATTEMPTS_MAX:
+    if attempts >= ATTEMPTS_MAX or error.reason == CLOSED_REASON:
         return False
-    if error.text == AuthOldRevision.text:
+    if error.text == AuthOldRevision.text or (is_from_learner(error) and endpoints > 1):
         return True
-    if error.code != UNAVAILABLE:
-        return False
-    return repeatable or error.text in NEVER_SENT_TEXTS
+    if error.code == UNAVAILABLE:
+        return repeatable or error.text in NEVER_SENT_TEXTS
+    if error.code in (CANCELED, DEADLINE_EXCEEDED):
+        return repeatable and seconds_left > SAME_DEADLINE_SECONDS
+    return repeatable and error.text == NO_TRAILERS_TEXT
+
+
+def may_resume(error: EtcdError, *, failures: int, endpoints: int = 1) -> bool:
+    """Return whether a watch opens a new stream after `failures` refused tokens in a row."""
+    if is_stale_token(error):
+        return failures < TOKENS_MAX
+    return error.code in (UNAVAILABLE, INTERNAL) or (is_from_learner(error) and endpoints > 1)
+
+
+def may_renew_again(error: EtcdError, *, failures: int, endpoints: int = 1) -> bool:
+    """Return whether a keep-alive opens a new stream after `failures` refused tokens in a row."""
+    if is_stale_token(error) or is_from_learner(error):
+        return may_resume(error, failures=failures, endpoints=endpoints)
+    return error.code not in _FINAL_CODES and error.reason != CLOSED_REASON
+
+
+def is_fault_of_member(error: EtcdError) -> bool:
+    """Return whether other members should be preferred for a while."""
+    return error.code in (UNAVAILABLE, DEADLINE_EXCEEDED) or error.text == NO_TRAILERS_TEXT or is_from_learner(error)
+
+
+def is_from_learner(error: EtcdError) -> bool:
+    """By its text: the code is UNAVAILABLE up to etcd 3.5, and FAILED_PRECONDITION from 3.6 on."""
+    return error.text == NotSupportedForLearner.text
 
 
 def is_stale_token(error: EtcdError) -> bool:
     """Return whether the call may succeed with a new token."""
     # "user name is empty": authentication was enabled after the client's last request for a token.
     return error.text in (InvalidAuthToken.text, AuthOldRevision.text, UserEmpty.text)
-
-
-def may_renew_again(error: EtcdError, *, failures: int) -> bool:
-    """Return whether a keep-alive opens a new stream after `failures` in a row, the last one with `error`."""
-    return error.code == UNAVAILABLE or (is_stale_token(error) and failures < TOKENS_MAX)
 
 
 def pause_seconds(*, attempts: int, endpoints: int, chance: float) -> float:

@@ -32,6 +32,12 @@ class Rotation:
                 return at
         return min(range(count), key=self._avoided_until.__getitem__)
 
+    def order(self, first: int, now: float) -> list[int]:
+        """Return all places: those that are not avoided in turn from `first`, then the others as their times end."""
+        count = len(self._failures)
+        in_turn = [(first + step) % count for step in range(count)]
+        return sorted(in_turn, key=lambda at: max(self._avoided_until[at], now))
+
     def note_failure(self, at: int, now: float) -> None:
         seconds = min(AVOID_SECONDS_FIRST * 2 ** min(self._failures[at], 10), AVOID_SECONDS_MAX)
         self._failures[at] += 1

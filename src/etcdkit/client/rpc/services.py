@@ -1,4 +1,5 @@
-"""The services of the synchronous client: kv, lease, cluster, maintenance, auth. Each method sends one request.
+# Generated from client/rpc/aio_services.py by tools/generate_sync_client.py. Do not edit.
+"""The services of a synchronous client: kv, lease, cluster, maintenance, auth. Each method sends one request.
 
 Keyword arguments are those of the builders in `request`. Each method has a `timeout` in seconds: by default the
 client's own, None waits for ever.
@@ -6,23 +7,19 @@ client's own, None waits for ever.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any, Final
+from contextlib import closing
+from typing import TYPE_CHECKING, Any
 
-from etcdkit.base.errors import UNAVAILABLE, EtcdError, LeaseNotFound
-from etcdkit.client.rpc import errors, method, retry
+from etcdkit.base.errors import LeaseNotFound
+from etcdkit.client.rpc import method, retry
 from etcdkit.client.rpc import request as build
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.renewal import Renewal
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.client import RpcClient
-
-USE_DEFAULT: Final = -1.0
-# A lease is renewed after a third of its TTL: two attempts may fail before it expires.
-KEEP_ALIVES_PER_TTL: Final = 3
-# How long keep_alive waits after a lost stream before it opens a new one.
-REOPEN_SECONDS: Final = 0.5
 
 
 class Kv:
@@ -42,14 +39,10 @@ class Kv:
         `get`, without sorting. Needs etcdkit or etcd 3.7; others answer UNIMPLEMENTED.
         """
         request = build.range_request(key, **options)
-        try:
-            with self._client.open_stream(method.RANGE_STREAM_PATH, needs_leader=not request.serializable) as stream:
-                stream.write(request.SerializeToString())
-                stream.finish_writing()
-                while (message := stream.read()) is not None:
-                    yield rpc.RangeStreamResponse.FromString(message).range_response
-        except EtcdError as error:
-            raise errors.client_error(error) from None
+        messages = self._client.read_stream(method.RANGE_STREAM_PATH, request, needs_leader=not request.serializable)
+        with closing(messages):
+            for message in messages:
+                yield rpc.RangeStreamResponse.FromString(message).range_response
 
     def put(
         self, key: bytes, value: bytes = b"", *, timeout: float | None = USE_DEFAULT, **options: Any
@@ -104,20 +97,14 @@ class Leases:
     def leases(self, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseLeasesResponse:
         return self._client.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest(), timeout)
 
+    def renewal(self, lease_id: int) -> Renewal:
+        """Return the renewals of a lease, for a caller that chooses their times. It must close them."""
+        return Renewal(self._client, lease_id)
+
     def keep_alive_once(self, lease_id: int, *, timeout: float | None = None) -> rpc.LeaseKeepAliveResponse:
         """Renew a lease once. Raises LeaseNotFound if it does not exist."""
-        deadline = self._client.deadline(timeout)
-        try:
-            with self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline) as stream:
-                stream.write(rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString())
-                message = stream.read(None if deadline is None else max(deadline - time.monotonic(), 0.0))
-        except TimeoutError:
-            raise errors.client_error(errors.wait_error(None)) from None
-        except EtcdError as error:
-            raise errors.client_error(error) from None
-        if message is None:
-            raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
-        answer = rpc.LeaseKeepAliveResponse.FromString(message)
+        with self.renewal(lease_id) as renewal:
+            answer = renewal.renew(timeout)
         if answer.TTL <= 0:
             raise LeaseNotFound
         return answer
@@ -129,26 +116,10 @@ class Leases:
         The renewals happen while the caller iterates: if it does something else for longer than the TTL, the lease
         expires.
         """
-        failures = 0
-        while True:
-            try:
-                with self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH) as stream:
-                    while True:
-                        stream.write(rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString())
-                        message = stream.read()
-                        if message is None:
-                            break
-                        answer = rpc.LeaseKeepAliveResponse.FromString(message)
-                        if answer.TTL <= 0:
-                            return
-                        failures = 0
-                        yield answer
-                        time.sleep(answer.TTL / KEEP_ALIVES_PER_TTL)
-            except EtcdError as error:
-                failures += 1
-                if not retry.may_renew_again(error, failures=failures):
-                    raise errors.client_error(error) from None
-            time.sleep(REOPEN_SECONDS)
+        with self.renewal(lease_id) as renewal:
+            while (answer := renewal.renew(None)).TTL > 0:
+                yield answer
+                self._client.pool.pause(answer.TTL / retry.KEEP_ALIVES_PER_TTL)
 
 
 class Cluster:
@@ -199,7 +170,8 @@ class Maintenance:
         return self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), timeout)
 
     def move_leader(self, target_id: int, *, timeout: float | None = USE_DEFAULT) -> rpc.MoveLeaderResponse:
-        return self._client.call(method.MAINTENANCE_MOVE_LEADER, rpc.MoveLeaderRequest(targetID=target_id), timeout)
+        request = rpc.MoveLeaderRequest(targetID=target_id)
+        return self._client.call(method.MAINTENANCE_MOVE_LEADER, request, timeout)
 
     def downgrade(self, request: rpc.DowngradeRequest, *, timeout: float | None = USE_DEFAULT) -> rpc.DowngradeResponse:
         """Check whether the cluster can be downgraded to the previous minor version, enable that, or cancel it."""
@@ -221,24 +193,20 @@ class Maintenance:
             request = rpc.AlarmRequest(action=rpc.AlarmRequest.DEACTIVATE, memberID=member_id, alarm=alarm)
             return self._client.call(method.MAINTENANCE_ALARM, request, timeout)
         disarmed = rpc.AlarmResponse()
-        for raised in self.alarms(timeout=timeout).alarms:
-            request = rpc.AlarmRequest(action=rpc.AlarmRequest.DEACTIVATE, memberID=raised.memberID, alarm=raised.alarm)
-            disarmed.alarms.extend(self._client.call(method.MAINTENANCE_ALARM, request, timeout).alarms)
+        for raised in (self.alarms(timeout=timeout)).alarms:
+            answer = self.disarm(raised.memberID, raised.alarm, timeout=timeout)
+            disarmed.alarms.extend(answer.alarms)
         return disarmed
 
     def snapshot(self, open_timeout: float | None = None) -> Iterator[rpc.SnapshotResponse]:
         """Stream the member's database; the last message is the SHA-256 of the rest. `open_timeout`: seconds until a
-        member must be reached."""
+        member must be reached. It needs no leader: a snapshot is most wanted when the quorum is lost."""
         deadline = self._client.deadline(open_timeout)
-        try:
-            # The last member of a cluster that has lost its majority has no leader, and its data is needed most.
-            with self._client.open_stream(method.SNAPSHOT_PATH, deadline, needs_leader=False) as stream:
-                stream.write(rpc.SnapshotRequest().SerializeToString())
-                stream.finish_writing()
-                while (message := stream.read()) is not None:
-                    yield rpc.SnapshotResponse.FromString(message)
-        except EtcdError as error:
-            raise errors.client_error(error) from None
+        request = rpc.SnapshotRequest()
+        messages = self._client.read_stream(method.SNAPSHOT_PATH, request, needs_leader=False, deadline=deadline)
+        with closing(messages):
+            for message in messages:
+                yield rpc.SnapshotResponse.FromString(message)
 
 
 class Auth:

@@ -12,22 +12,17 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.client.rpc import errors, method
-from etcdkit.client.rpc.client import DIAL_SECONDS_DEFAULT
+from etcdkit.client.rpc import errors, method, retry
+from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT
 from etcdkit.client.rpc.watch_state import WatchState
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.client import RpcClient
     from etcdkit.transport.grpc.blocking import BlockingStream
-
-# As in etcd's client: the pause before a lost stream is opened again.
-REOPEN_SECONDS: Final = 0.1
-# The code with which a stream ends if its member stops; the watch continues on another member.
-_RESUMABLE: Final = (UNAVAILABLE,)
 
 
 class Watcher:
@@ -39,6 +34,12 @@ class Watcher:
         self._state = WatchState(request)
         self._stream: BlockingStream | None = None
         self._kept: rpc.WatchResponse | None = None  # read by `start`
+        self._refusals = 0  # of tokens, in a row
+
+    @property
+    def state(self) -> WatchState:
+        """How far the watch has come."""
+        return self._state
 
     def start(self, timeout: float | None = None) -> None:
         """Return once the server watches: changes from now on are seen. Raises EtcdError if that takes too long."""
@@ -73,13 +74,16 @@ class Watcher:
             if message is None:
                 raise EtcdError("the server ended the watch stream", UNAVAILABLE)
         except EtcdError as error:
-            self._stream = None
+            lost, self._stream = self._stream, None
             if self._state.canceled:
                 return None
-            if error.code not in _RESUMABLE:
+            self._refusals += retry.is_stale_token(error)
+            if not retry.may_resume(error, failures=self._refusals, endpoints=len(self._client.endpoints)):
                 raise errors.client_error(error) from None
-            time.sleep(REOPEN_SECONDS)
+            self._client.note_lost(lost, method.WATCH_PATH, error)
+            time.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
+        self._refusals = 0
         return self._state.take(rpc.WatchResponse.FromString(message))
 
     def request_progress(self) -> None:

@@ -1,3 +1,4 @@
+# Generated from client/aio/auth.py by tools/generate_sync_client.py. Do not edit.
 """Users, roles and their permissions, as `etcdctl auth`, `user` and `role` manage them."""
 
 from __future__ import annotations

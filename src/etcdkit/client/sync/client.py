@@ -1,3 +1,4 @@
+# Generated from client/aio/client.py by tools/generate_sync_client.py. Do not edit.
 """The client of a cluster.
 
     with Client("10.0.0.1:2379,10.0.0.2:2379", namespace="shop/") as client:

@@ -1,3 +1,4 @@
+# Generated from client/aio/cluster.py by tools/generate_sync_client.py. Do not edit.
 """The members of the cluster, as `etcdctl member` shows and changes them."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# Generated from client/aio/lock.py by tools/generate_sync_client.py. Do not edit.
 """Locks and elections: one holder at a time, whose key lives as long as its lease.
 
 They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of Go.

@@ -1,3 +1,4 @@
+# Generated from client/aio/mirror.py by tools/generate_sync_client.py. Do not edit.
 """A copy of all keys with a prefix in memory, kept current by a watch."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# Generated from client/rpc/queue.py by tools/generate_sync_client.py. Do not edit.
 """The queue of a lock or an election: keys with a common prefix, in the order of their creation.
 
     name/<lease>   create_revision 7    holds the lock, or leads

@@ -1,3 +1,4 @@
+# Generated from client/aio/waiting.py by tools/generate_sync_client.py. Do not edit.
 """The calls of a client that waits in the queue of a lock or an election."""
 
 from __future__ import annotations

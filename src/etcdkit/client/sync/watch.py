@@ -1,3 +1,4 @@
+# Generated from client/aio/watch.py by tools/generate_sync_client.py. Do not edit.
 """A watch: the changes of a key or of all keys with a prefix, in order."""
 
 from __future__ import annotations

@@ -12,20 +12,24 @@ Rules
     messages for the others queue in their streams (a full stream closes its window).
   * It connects with the first call, and again after the connection was lost; calls in flight then fail with
     UNAVAILABLE.
+  * The addresses of a name are tried side by side (`race`).
   * With `keepalive`, a call that waits pings the server, and a server that does not answer counts as lost.
   * Must not import asyncio, uvloop or anything that does.
 """
 
 from __future__ import annotations
 
+import _socket
 import socket
 from collections import deque
+from collections.abc import Iterator
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.transport.grpc import client_call
+from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
+from etcdkit.transport.grpc.race import Attempt, Race
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
 
 if TYPE_CHECKING:
@@ -65,13 +69,42 @@ class _SocketTransport:
         return self._sock.getpeername() if name == "peername" else None
 
 
-class _UnaryHandler:
-    """Waits for the end of one unary call."""
+class BlockingCall:
+    """One unary call in flight."""
 
-    __slots__ = ("done",)
+    __slots__ = ("_channel", "_deadline", "_done", "stream")
 
-    def __init__(self) -> None:
-        self.done = False
+    def __init__(
+        self, channel: BlockingChannel, path: bytes, message: bytes, deadline: float | None, metadata: Metadata
+    ) -> None:
+        self._channel = channel
+        self._deadline = deadline
+        self._done = False
+        if deadline is not None:
+            channel.connect()  # which takes some of the time
+            metadata = client_call.with_timeout(metadata, deadline - monotonic())
+        self.stream = channel.request(path, metadata, self, message, deadline or 0.0)
+
+    def wait(self, until: float | None = None) -> bool:
+        """Wait for the end of the call, at most until that time; return whether it is over."""
+        if until is None or (self._deadline is not None and self._deadline < until):
+            until = self._deadline
+        try:
+            while not self._done:
+                self._channel.wait_input(until)
+        except TimeoutError:
+            self._channel.expire()
+        except BaseException:
+            self.cancel()
+            raise
+        return self._done
+
+    def cancel(self) -> None:
+        if not self._done:
+            self.stream.reset()
+            self._channel.push()
+
+    # ---- StreamHandler
 
     def on_message(self, message: bytes, /) -> None:
         pass
@@ -83,7 +116,7 @@ class _UnaryHandler:
         pass
 
     def on_close(self, error: int, /) -> None:
-        self.done = True
+        self._done = True
 
 
 class BlockingStream:
@@ -196,7 +229,6 @@ class BlockingChannel:
         )
         self._sock: socket.socket | None = None
         self._session: Session | None = None
-        self.lost_by: OSError | None = None  # why the last connection was lost; None: the server closed it
 
     @property
     def is_connected(self) -> bool:
@@ -209,31 +241,46 @@ class BlockingChannel:
         """
         if self.is_connected:
             return
+        race: Race[BlockingChannel] = Race(min(timeout or self._connect_timeout, self._connect_timeout))
+        if race.run((self, attempt) for attempt in self.attempts(waits_for_server=False)) is None:
+            client_call.raise_unavailable(self.address, race.failures[self])
+
+    def attempts(self, *, waits_for_server: bool) -> Iterator[Attempt]:
+        """Yield an attempt for each address, for a `Race`. The one that wins leaves the channel connected.
+
+        `waits_for_server`: only the server's first bytes count, which prove that an HTTP/2 server answers.
+        """
+        if self.is_connected:
+            yield dial.succeeded()
+            return
         self.close()
-        self.lost_by = None
-        session = Session(self._endpoint)
         try:
-            self._sock = self._open_socket(min(timeout or self._connect_timeout, self._connect_timeout))
-            self._session = session
-            # A server that requires a client certificate may close the connection only now.
-            session.connection_made(_SocketTransport(self._sock))
-        except (OSError, UnicodeError) as error:  # UnicodeError: an invalid host name, such as a..b
-            self.close()
-            client_call.raise_unavailable(self.address, error)
+            places = dial.resolve(self.address)
+        except (OSError, UnicodeError) as error:
+            yield dial.failed(error)
+            return
+        for family, place in places:
+            yield self._attempt(family, place, waits_for_server=waits_for_server)
 
     def unary(self, path: bytes, message: bytes, timeout: float | None = None, metadata: Metadata = ()) -> bytes:
         """Make one call and return the response. `timeout` in seconds covers the whole call; raises EtcdError."""
         deadline = None if timeout is None else monotonic() + timeout
-        call = self._wait_unary(path, message, deadline, metadata)
-        if client_call.never_processed(call):
+        call = BlockingCall(self, path, message, deadline, metadata)
+        call.wait()
+        if client_call.never_processed(call.stream):
             self.close()
-            call = self._wait_unary(path, message, deadline, metadata)
-        return client_call.unary_result(call)
+            call = BlockingCall(self, path, message, deadline, metadata)
+            call.wait()
+        return client_call.unary_result(call.stream)
+
+    def begin(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> BlockingCall:
+        """Start a unary call; the caller must wait for it, or cancel it."""
+        return BlockingCall(self, path, message, deadline, metadata)
 
     def stream(self, path: bytes, metadata: Metadata = ()) -> BlockingStream:
         """Start a streaming call."""
         stream = BlockingStream(self)
-        stream.attach(self._new_session().request(path, metadata, stream))
+        stream.attach(self.request(path, metadata, stream))
         self.push()
         return stream
 
@@ -260,8 +307,10 @@ class BlockingChannel:
         sock = self._sock
         if sock is not None:
             try:
-                # A TLS socket's own method would also change what the other thread is using.
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)
+                # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
+                # and gevent are no sockets of the system, but wrap one.
+                kind = _socket.socket if isinstance(sock, _socket.socket) else type(sock)
+                kind.shutdown(sock, socket.SHUT_RDWR)
             except OSError:
                 return  # it has ended by itself
 
@@ -273,14 +322,33 @@ class BlockingChannel:
     ) -> None:
         self.close()
 
-    # ---- used by the streams
+    # ---- used by the calls
+
+    def request(
+        self,
+        path: bytes,
+        metadata: Metadata,
+        handler: BlockingCall | BlockingStream,
+        message: bytes | None = None,
+        deadline: float = 0.0,
+    ) -> Stream:
+        """Start a call, on a new connection if this one has used up its stream ids."""
+        try:
+            return self._live_session().request(path, metadata, handler, message, deadline)
+        except ConnectionError:
+            self.close()
+            return self._live_session().request(path, metadata, handler, message, deadline)
+
+    def expire(self) -> None:
+        """End the calls whose deadline has passed."""
+        self._endpoint.expire(monotonic())
+        self.push()
 
     def push(self) -> None:
         """Send queued data and dispatch pending events."""
         try:
             self._endpoint.flush()
-        except OSError as error:
-            self.lost_by = error
+        except OSError:
             self.close()
 
     def wait_input(self, deadline: float | None) -> None:
@@ -296,8 +364,7 @@ class BlockingChannel:
                 self.close()
         except _DeadlinePassed:
             raise TimeoutError from None
-        except OSError as error:
-            self.lost_by = error
+        except OSError:
             self.close()
 
     def _receive(self, sock: socket.socket, session: Session, deadline: float | None) -> bytes:
@@ -322,38 +389,45 @@ class BlockingChannel:
                 self._endpoint.flush()
         return b""
 
-    def _new_session(self) -> Session:
+    def _live_session(self) -> Session:
         self.connect()
         assert self._session is not None
         return self._session
 
-    def _wait_unary(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> Stream:
-        handler = _UnaryHandler()
-        session = self._new_session()
-        remaining = None if deadline is None else deadline - monotonic()
-        call = session.request(path, client_call.with_timeout(metadata, remaining), handler, message, deadline or 0.0)
+    def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Attempt:
+        sock = socket.socket(family, socket.SOCK_STREAM)
+        session = Session(self._endpoint)
         try:
-            while not handler.done:
-                self.wait_input(deadline)
-        except TimeoutError:
-            self._endpoint.expire(monotonic())
-            self.push()
+            yield from dial.connect(sock, place)
+            if self._keepalive is not None and family != socket.AF_UNIX and hasattr(socket, "TCP_USER_TIMEOUT"):
+                # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
+                milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
+            if self._ssl_context is not None:
+                self._ssl_context.set_alpn_protocols(["h2"])
+                sock = secure = self._ssl_context.wrap_socket(
+                    sock, server_hostname=self._server_hostname, do_handshake_on_connect=False
+                )
+                yield from dial.when_ready(sock, secure.do_handshake)
+            # A server that requires a client certificate may close the connection only now.
+            session.connection_made(_SocketTransport(sock))
+            if waits_for_server:
+                yield from _read_preface(sock, session)
+            sock.settimeout(None)
         except BaseException:
-            call.reset()
-            self.push()
+            session.connection_lost(None)
+            sock.close()
             raise
-        return call
+        self._sock, self._session = sock, session
 
-    def _open_socket(self, timeout: float) -> socket.socket:
-        if self.address.unix_path:
-            sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            sock.settimeout(timeout)
-            sock.connect(self.address.unix_path)
-        else:
-            sock = socket.create_connection((self.address.host, self.address.port), timeout=timeout)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if self._ssl_context is not None:
-            self._ssl_context.set_alpn_protocols(["h2"])
-            sock = self._ssl_context.wrap_socket(sock, server_hostname=self._server_hostname)
-        sock.settimeout(None)
-        return sock
+
+def _read_preface(sock: socket.socket, session: Session) -> Attempt:
+    """Give the server's first bytes to the session. Raise NoPreface."""
+    try:
+        data = yield from dial.when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))
+        if data:
+            session.data_received(data)
+    except OSError as error:
+        raise dial.NoPreface from error
+    if not data or not session.alive or session.draining:
+        raise dial.NoPreface

@@ -10,6 +10,7 @@ Rules
   * It connects with the first call, and again after the connection was lost or the server sent GOAWAY. Calls in flight
     when the connection is lost fail with UNAVAILABLE; a unary call that the server certainly did not process
     (REFUSED_STREAM) is sent once more.
+  * The addresses of a name are tried side by side (`aio_race`).
   * Deadlines are sent as grpc-timeout and also enforced here, at the endpoint's tick.
   * A cancelled task cancels its call (RST_STREAM).
   * With `keepalive`, the server is pinged while calls are open, and one that does not answer counts as lost.
@@ -18,12 +19,14 @@ Rules
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections import deque
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.transport.grpc import client_call
+from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import drop_silent
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
@@ -36,15 +39,44 @@ if TYPE_CHECKING:
 CONNECT_SECONDS_DEFAULT: Final = 5.0
 # Messages that a stream queues for a slow reader before its window closes.
 WAITING_MESSAGES_MAX: Final = 256
+# The precision of `ClientCall.wait`. One timer serves all calls: one for each would cost a third of a call.
+WAKE_SECONDS: Final = 0.05
 
 
-class _Answer:
-    """The future of one unary call."""
+class ClientCall:
+    """One unary call in flight."""
 
-    __slots__ = ("future",)
+    __slots__ = ("_channel", "_done", "future", "stream")
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.future: asyncio.Future[None] = loop.create_future()
+    stream: Stream  # set by the channel
+
+    def __init__(self, channel: Channel) -> None:
+        self._channel = channel
+        self._done = False
+        self.future: asyncio.Future[None] | None = None
+
+    async def wait(self, until: float | None = None) -> bool:
+        """Wait for the end of the call, at most until that time; return whether it is over."""
+        if self._done:
+            return True
+        self.future = asyncio.get_running_loop().create_future()
+        if until is not None:
+            self._channel.wake_at(self, until)
+        try:
+            await self.future
+        except asyncio.CancelledError:
+            self.cancel()
+            raise
+        finally:
+            if until is not None:
+                del self._channel.waking[self]
+        return self._done
+
+    def cancel(self) -> None:
+        if not self._done:
+            self.stream.reset()
+
+    # ---- StreamHandler
 
     def on_message(self, message: bytes, /) -> None:
         pass
@@ -56,8 +88,8 @@ class _Answer:
         pass
 
     def on_close(self, error: int, /) -> None:
-        if not self.future.done():
-            self.future.set_result(None)
+        self._done = True
+        _resolve(self.future)
 
 
 class ClientStream:
@@ -201,6 +233,8 @@ class Channel:
         self._connecting = asyncio.Lock()
         self._endpoint: Endpoint | None = None
         self._session: Session | None = None
+        self.waking: dict[ClientCall, float] = {}  # calls that wait until a certain time
+        self._has_wake_timer = False
 
     @property
     def is_connected(self) -> bool:
@@ -223,17 +257,30 @@ class Channel:
     async def unary(self, path: bytes, message: bytes, timeout: float | None = None, metadata: Metadata = ()) -> bytes:
         """Make one call and return the response message. `timeout` in seconds; raises EtcdError."""
         deadline = None if timeout is None else monotonic() + timeout
-        call = await self._wait_unary(path, message, deadline, metadata)
-        if client_call.never_processed(call):
-            call = await self._wait_unary(path, message, deadline, metadata)
-        return client_call.unary_result(call)
+        call = await self.begin(path, message, deadline, metadata)
+        await call.wait()
+        if client_call.never_processed(call.stream):
+            call = await self.begin(path, message, deadline, metadata)
+            await call.wait()
+        return client_call.unary_result(call.stream)
+
+    async def begin(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> ClientCall:
+        """Start a unary call; the caller must wait for it, or cancel it."""
+        call = ClientCall(self)
+        call.stream = await self._request(path, metadata, call, message, deadline)
+        return call
 
     async def stream(self, path: bytes, metadata: Metadata = ()) -> ClientStream:
         """Start a streaming call."""
-        session = await self._live_session()
         stream = ClientStream(asyncio.get_running_loop())
-        stream.attach(session.request(path, metadata, stream))
+        stream.attach(await self._request(path, metadata, stream))
         return stream
+
+    def wake_at(self, call: ClientCall, until: float) -> None:
+        """End the call's wait at that time."""
+        self.waking[call] = until
+        if not self._has_wake_timer:
+            self._wake()
 
     def check_alive(self, seconds: float) -> None:
         """Ping the server, if connected; close the connection if nothing comes back in time."""
@@ -243,31 +290,73 @@ class Channel:
 
     def close(self) -> None:
         """Close the connection; calls in flight fail with UNAVAILABLE."""
-        session, self._session = self._session, None
-        if session is not None:
+        self._session = None
+        for session in self._endpoint.sessions() if self._endpoint is not None else ():
             session.flush()
             session.close()
 
-    async def _live_session(self) -> Session:
-        session = self._session
-        if session is not None and session.alive and not session.draining:
-            return session
-        return await self.connect()
+    def drop_if_idle(self) -> None:
+        """Drop the connection unless calls are open. It needs no answer, for which a loop that ends has no time."""
+        if self._session is not None and not self._session.open_streams:
+            self._session.abort("the event loop ends")
 
-    async def _wait_unary(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> Stream:
-        session = await self._live_session()
-        answer = _Answer(asyncio.get_running_loop())
-        if deadline is not None:
-            metadata = client_call.with_timeout(metadata, deadline - monotonic())
-        call = session.request(path, metadata, answer, message, deadline or 0.0)
-        try:
-            await answer.future
-        except asyncio.CancelledError:
-            call.reset()
-            raise
-        return call
+    async def _request(
+        self,
+        path: bytes,
+        metadata: Metadata,
+        handler: ClientCall | ClientStream,
+        message: bytes | None = None,
+        deadline: float | None = None,
+    ) -> Stream:
+        while True:
+            session = self._session
+            if session is None or not session.alive or session.draining:
+                session = await self.connect()
+                if not self.is_connected:
+                    raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE)
+            fields = metadata if deadline is None else client_call.with_timeout(metadata, deadline - monotonic())
+            try:
+                return session.request(path, fields, handler, message, deadline or 0.0)
+            except ConnectionError:
+                # It has used up its stream ids. Its calls go on, and it closes after the last one.
+                session.goaway()
+
+    def _wake(self) -> None:
+        now = monotonic()
+        for call, until in self.waking.items():
+            if until <= now:
+                _resolve(call.future)
+        self._has_wake_timer = bool(self.waking)
+        if self._has_wake_timer:
+            asyncio.get_running_loop().call_later(WAKE_SECONDS, self._wake)
 
     async def _open_session(self) -> Session:
+        """Return a session with the first address that answers. Raise OSError, UnicodeError."""
+        hosts = await self._resolve()
+        if len(hosts) == 1:
+            return await self._open_at(hosts[0])
+        opened: list[Session] = []
+
+        async def attempt(host: str) -> None:
+            opened.append(await self._open_at(host))
+
+        race = AsyncRace(attempt)
+        try:
+            if await race.run(hosts) is None:
+                raise race.failures[hosts[-1]]
+            return opened.pop(0)
+        finally:
+            for session in opened:
+                session.abort("another address has answered first")
+
+    async def _resolve(self) -> list[str]:
+        host = self.address.host
+        if self.address.unix_path or ":" in host or host.replace(".", "").isdigit():
+            return [host]  # no name, which saves the thread of a look-up
+        found = await asyncio.get_running_loop().getaddrinfo(host, self.address.port, type=socket.SOCK_STREAM)
+        return list(dict.fromkeys(str(place[0]) for _, _, _, _, place in found))
+
+    async def _open_at(self, host: str) -> Session:
         loop = asyncio.get_running_loop()
         if self._endpoint is None:
             self._endpoint = Endpoint(
@@ -294,7 +383,7 @@ class Channel:
         else:
             _, opening = await loop.create_connection(
                 lambda: _Opening(session, loop),
-                self.address.host,
+                host,
                 self.address.port,
                 ssl=self._ssl_context,
                 server_hostname=hostname,

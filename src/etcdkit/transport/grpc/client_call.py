@@ -49,10 +49,13 @@ CODE_OF_HTTP_STATUS: Final = {
     b"504": UNAVAILABLE,
 }
 REFUSED_STREAM: Final = 0x7
+CONNECTION_LOST_TEXT: Final = "transport is closing"
+NEVER_SENT_TEXT: Final = "there is no connection available"
+NO_TRAILERS_TEXT: Final = "server closed the stream without sending trailers"
 
 
 class Address:
-    """`host:port`, `[ip6]:port`, or a unix socket's path (`unix:path`, `unix:///path`)."""
+    """`host:port`, `[ip6]:port`, `:port` for this machine, or a unix socket's path (`unix:path`, `unix:///path`)."""
 
     __slots__ = ("host", "port", "unix_path", "text")
 
@@ -65,9 +68,13 @@ class Address:
             self.unix_path = text.removeprefix("unix:").removeprefix("//")
             return
         host, _, port = text.rpartition(":")
-        if not host or not port.isdigit():
+        if ":" not in text or not port or port.endswith("]"):
             raise ValueError(f"address {text!r}: missing port in address")
-        self.host = host.removeprefix("[").removesuffix("]")
+        if not (port.isascii() and port.isdigit() and len(port) <= 5 and int(port) <= 65535):
+            raise ValueError(f"address {text!r}: invalid port")
+        if not text.isprintable() or host.startswith("."):
+            raise ValueError(f"address {text!r}: invalid host")
+        self.host = host.removeprefix("[").removesuffix("]") or "localhost"
         self.port = int(port)
 
     @property
@@ -141,14 +148,14 @@ def failure(call: h2.Stream) -> EtcdError | None:
     if call.grpc_status is not None:
         return failure_of_status(call.grpc_status, call.grpc_message)
     if call.error == h2.CONNECTION_LOST:
-        return EtcdError("transport is closing", UNAVAILABLE)
+        return EtcdError(CONNECTION_LOST_TEXT, UNAVAILABLE)
     if call.error:
         code = CODE_OF_RESET.get(call.error, INTERNAL)
         return EtcdError(f"stream terminated by RST_STREAM with error code: {call.error}", code)
     if call.http_status is not None and call.http_status != b"200":
         code = CODE_OF_HTTP_STATUS.get(call.http_status, UNKNOWN)
         return EtcdError(f"unexpected HTTP status code received from server: {call.http_status.decode()}", code)
-    return EtcdError("server closed the stream without sending trailers", INTERNAL)
+    return EtcdError(NO_TRAILERS_TEXT, INTERNAL)
 
 
 def failure_of_status(status: bytes, message: bytes | None) -> EtcdError | None:

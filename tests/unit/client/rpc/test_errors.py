@@ -8,9 +8,7 @@ import ssl
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc.client import Connection
-from etcdkit.client.rpc.dialing import Dialing
-from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.errors import dial_error, preface_error
 
 
@@ -29,7 +27,6 @@ def test_a_name_that_is_none(cause: Exception) -> None:
 
 
 def test_a_name_that_cannot_be_looked_up_is_no_bug() -> None:
-    connection = Connection(Endpoint("a..b:2379"), Dialing(1.0))
-
-    with pytest.raises(EtcdError, match="lookup a..b: no such host"):
-        connection.connect(None)
+    with RpcClient(["a..b:2379"], command_timeout=0.5) as client, pytest.raises(EtcdError) as failure:
+        client.kv.get(b"a")
+    assert "lookup a..b: no such host" in failure.value.reason

@@ -1,0 +1,132 @@
+"""The connections of the asynchronous client, one for each endpoint, and its ways to wait. `pool` is its twin."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import time
+from collections.abc import AsyncGenerator, Collection
+from contextlib import suppress
+from typing import TYPE_CHECKING
+from weakref import WeakSet
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import errors
+from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
+from etcdkit.transport.grpc.aio_race import AsyncRace
+from etcdkit.transport.grpc.channel import Channel, ClientStream
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.aio_watch import AsyncWatcher
+    from etcdkit.client.rpc.endpoint import Endpoint
+    from etcdkit.client.rpc.health import Health
+
+
+class AsyncConnection:
+    """One endpoint and its channel. `place`: where it stands in the client's list."""
+
+    __slots__ = ("place", "endpoint", "channel")
+
+    def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
+        self.place = place
+        self.endpoint = endpoint
+        self.channel = Channel(
+            endpoint.address,
+            connect_timeout=dialing.seconds_max,
+            ssl_context=dialing.ssl_context(endpoint),
+            server_hostname=dialing.server_name,
+            keepalive=dialing.keepalive,
+        )
+
+    def doubt(self) -> None:
+        """A call had no answer in time: the server may hang, so it must answer a ping."""
+        self.channel.check_alive(ANSWER_SECONDS)
+
+    async def connect(self) -> None:
+        """Connect unless connected; raises EtcdError with the text of Go's dialer."""
+        try:
+            await self.channel.connect()
+        except EtcdError as error:
+            raise self.dial_error(error.__cause__) from error
+
+    def dial_error(self, cause: BaseException | None) -> EtcdError:
+        return errors.dial_error(self.endpoint.shown, self.endpoint.network, cause)
+
+
+class AsyncPool:
+    """Belongs to one event loop, whose tasks share it."""
+
+    def __init__(self, health: Health, dialing: Dialing) -> None:
+        self._health = health
+        self._dialing = dialing
+        self._connections: list[AsyncConnection | None] = [None] * len(health.endpoints)
+        self._watchers: WeakSet[AsyncWatcher] = WeakSet()
+        self._finalizer: AsyncGenerator[None, None] | None = None
+        self.authenticating = asyncio.Lock()
+
+    def find_ready(self, at: int) -> AsyncConnection | None:
+        """Return the connection of a place if it is connected."""
+        connection = self._connections[at]
+        return connection if connection is not None and connection.channel.is_connected else None
+
+    async def dial(
+        self, first: int, deadline: float | None, without: Collection[int] = ()
+    ) -> AsyncConnection | EtcdError | None:
+        """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""
+        if self._finalizer is None:
+            self._finalizer = _drop_with_loop(self._connections)
+            await anext(self._finalizer)
+        race = AsyncRace(AsyncConnection.connect, self._health.stagger_seconds(deadline))
+        winner = error = None
+        with suppress(TimeoutError):
+            async with asyncio.timeout(None if deadline is None else deadline - time.monotonic()):
+                winner = await race.run(self._connection(at) for at in self._health.order(first, without))
+        for connection, cause in race.failures.items():
+            error = cause if isinstance(cause, EtcdError) else connection.dial_error(cause)
+            self._health.note_failure(connection.place, error)
+        return winner or error
+
+    @staticmethod
+    async def pause(seconds: float, deadline: float | None = None) -> None:
+        if deadline is not None:
+            seconds = min(seconds, deadline - time.monotonic())
+        if seconds > 0:
+            await asyncio.sleep(seconds)
+
+    @staticmethod
+    async def read(stream: ClientStream, seconds: float | None) -> bytes | None:
+        """Return the next message of a stream. Raise TimeoutError if none comes in time."""
+        async with asyncio.timeout(seconds):
+            return await stream.read()
+
+    def add_watcher(self, watcher: AsyncWatcher) -> None:
+        """The watch ends with `close`; otherwise its reader would connect again."""
+        self._watchers.add(watcher)
+
+    async def close(self) -> None:
+        for watcher in list(self._watchers):
+            watcher.close()
+        for connection in self._connections:
+            if connection is not None:
+                connection.channel.close()
+        finalizer, self._finalizer = self._finalizer, None
+        if finalizer is not None:
+            await finalizer.aclose()
+
+    def _connection(self, at: int) -> AsyncConnection:
+        connection = self._connections[at]
+        if connection is None:
+            connection = self._connections[at] = AsyncConnection(self._health.endpoints[at], self._dialing, at)
+        return connection
+
+
+async def _drop_with_loop(connections: list[AsyncConnection | None]) -> AsyncGenerator[None, None]:
+    """Drop the connections of a client that was not closed. A loop has no hook for its end, but it closes the
+    asynchronous generators that have started in it (`shutdown_asyncgens`), and those that are garbage."""
+    pid = os.getpid()
+    try:
+        yield
+    finally:
+        for connection in connections:
+            if connection is not None and pid == os.getpid():
+                connection.channel.drop_if_idle()

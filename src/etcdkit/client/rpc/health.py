@@ -1,0 +1,67 @@
+"""What a client knows about its endpoints: which are addresses, which have failed, and whose turn it is."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from time import monotonic
+
+from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.rpc import errors
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.log import logger
+from etcdkit.client.rpc.rotation import Rotation
+from etcdkit.transport.grpc.client_call import Address
+from etcdkit.transport.grpc.race import STAGGER_SECONDS
+
+
+class Health:
+    """A "place" is an index of `endpoints`. As in etcd's client, an endpoint that is no address is never used."""
+
+    def __init__(self, endpoints: Sequence[Endpoint]) -> None:
+        if not endpoints:
+            raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
+        self.endpoints: list[Endpoint] = []
+        self._mistake = ""
+        for endpoint in endpoints:
+            try:
+                Address(endpoint.address)
+            except ValueError as error:
+                self._mistake = str(error)
+                logger().warning("endpoint is not used: %s", error)
+            else:
+                self.endpoints.append(endpoint)
+        self._rotation = Rotation(len(self.endpoints))
+        self._failing: set[int] = set()  # logged as failed, and not yet as back
+
+    def next(self) -> int:
+        """Return the place whose turn it is. Raise InvalidEndpoint if there is none."""
+        if not self.endpoints:
+            raise errors.InvalidEndpoint(self._mistake)
+        return self._rotation.next(monotonic())
+
+    def order(self, first: int, without: Collection[int] = ()) -> list[int]:
+        """Return the places in the order in which they are dialled."""
+        return [at for at in self._rotation.order(first, monotonic()) if at not in without]
+
+    def stagger_seconds(self, deadline: float | None) -> float:
+        """Return the time between the starts of two attempts to connect: all must start well before the deadline."""
+        if deadline is None:
+            return STAGGER_SECONDS
+        return min(STAGGER_SECONDS, (deadline - monotonic()) / (len(self.endpoints) + 1))
+
+    def note_failure(self, at: int, error: EtcdError) -> None:
+        self._rotation.note_failure(at, monotonic())
+        if at not in self._failing:
+            self._failing.add(at)
+            logger().warning("endpoint %s failed: %s", self.endpoints[at].shown, error.reason or error.text)
+
+    def note_connected(self, at: int) -> None:
+        """A member that is cut off accepts connections, too: it is avoided until it answers a call."""
+        if at in self._failing:
+            self._failing.remove(at)
+            logger().info("endpoint %s is back", self.endpoints[at].shown)
+
+    def note_success(self, at: int) -> None:
+        self._rotation.note_success(at)
+        if self._failing:
+            self.note_connected(at)

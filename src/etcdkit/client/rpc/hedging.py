@@ -1,0 +1,88 @@
+# Generated from client/rpc/aio_hedging.py by tools/generate_sync_client.py. Do not edit.
+"""A hedged read: if a member takes more than its share of the time, another one is asked, too. The first answer counts.
+
+A member that is cut off from the others lets a read wait for longer than most callers do. The first call is not given
+up, because it may only be a large read that needs all the time.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.client.rpc import errors, retry
+from etcdkit.client.rpc.log import log_retry
+from etcdkit.transport.grpc.client_call import Metadata, unary_result
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.client import RpcClient
+    from etcdkit.client.rpc.pool import Connection
+    from etcdkit.transport.grpc.blocking import BlockingCall
+
+# How long one call is waited for before the next one gets its turn.
+TURN_SECONDS: Final = 0.02
+# The pause after a further member has failed, for example during an election.
+PAUSE_SECONDS: Final = 0.1
+
+
+class HedgedRead:
+    """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
+
+    def __init__(
+        self, client: RpcClient, path: bytes, body: bytes, metadata: Metadata, *, deadline: float, patience: float
+    ) -> None:
+        self._client = client
+        self._path = path
+        self._body = body
+        self._metadata = metadata
+        self._deadline = deadline
+        self._patience = patience
+        self._calls: dict[Connection, BlockingCall] = {}  # in the order of their starts
+        self._ask_at = 0.0
+
+    def finish(self, connection: Connection, call: BlockingCall) -> bytes:
+        """Return the first answer. Raise EtcdError for a refusal, or if all calls have failed."""
+        self._calls[connection] = call
+        log_retry(self._path, _silence(connection))
+        try:
+            while True:
+                if self._ask_at <= monotonic() < self._deadline:
+                    self._ask_another(connection.place)
+                for asked, running in list(self._calls.items()):
+                    if running.wait(monotonic() + TURN_SECONDS) and (answer := self._take(asked)) is not None:
+                        return answer
+        finally:
+            for running in self._calls.values():
+                running.cancel()
+
+    def _ask_another(self, after: int) -> None:
+        self._ask_at = monotonic() + self._patience
+        busy = [connection.place for connection in self._calls]
+        found = self._client.pool.dial(after, min(self._ask_at, self._deadline), busy)
+        if found is not None and not isinstance(found, EtcdError):
+            try:
+                self._calls[found] = found.channel.begin(self._path, self._body, self._deadline, self._metadata)
+            except EtcdError as error:
+                self._client.note_failure(found, error)
+
+    def _take(self, connection: Connection) -> bytes | None:
+        """Return the answer of a call that is over; None if it has failed and others may still answer."""
+        earlier = list(self._calls)[: list(self._calls).index(connection)]
+        try:
+            answer = unary_result(self._calls.pop(connection).stream)
+        except EtcdError as error:
+            self._client.note_failure(connection, error)
+            if self._calls and retry.is_fault_of_member(error):
+                self._ask_at = min(self._ask_at, monotonic() + PAUSE_SECONDS)
+                return None
+            raise
+        for slow in earlier:
+            self._client.health.note_failure(slow.place, _silence(slow))
+        self._client.health.note_success(connection.place)
+        return answer
+
+
+def _silence(connection: Connection) -> EtcdError:
+    error = EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED)
+    return errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown))

@@ -1,0 +1,150 @@
+"""The connections of the synchronous client, one for each endpoint, and its ways to wait. `aio_pool` is its twin."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator
+from contextlib import nullcontext
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import errors
+from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
+from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
+from etcdkit.transport.grpc.dial import NoPreface
+from etcdkit.transport.grpc.race import Attempt, Race
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.endpoint import Endpoint
+    from etcdkit.client.rpc.health import Health
+    from etcdkit.client.rpc.watch import Watcher
+
+# A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
+IDLE_SECONDS: Final = 0.05
+LOOK_SECONDS: Final = 0.001
+# How soon a client that pauses notices `interrupt`.
+NOTICE_SECONDS: Final = 0.2
+
+
+class Connection:
+    """One endpoint and its channel. `place`: where it stands in the client's list."""
+
+    __slots__ = ("place", "endpoint", "channel", "_is_doubtful", "_used_at")
+
+    def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
+        self.place = place
+        self.endpoint = endpoint
+        self._is_doubtful = False
+        self._used_at = time.monotonic()
+        self.channel = BlockingChannel(
+            endpoint.address,
+            connect_timeout=dialing.seconds_max,
+            ssl_context=dialing.ssl_context(endpoint),
+            server_hostname=dialing.server_name,
+            keepalive=dialing.keepalive,
+        )
+
+    def doubt(self) -> None:
+        """A call had no answer in time: the server may hang, so it must answer a ping before the next call."""
+        self._is_doubtful = True
+
+    def is_ready(self) -> bool:
+        """Return whether it is connected, as far as can be known."""
+        if self._is_doubtful:
+            self._is_doubtful = False
+            self.channel.check_alive(ANSWER_SECONDS)
+        now = time.monotonic()
+        if now - self._used_at > IDLE_SECONDS:
+            self._notice_loss(now)
+        self._used_at = now
+        return self.channel.is_connected
+
+    def attempts(self) -> Iterator[Attempt]:
+        """Yield the attempts to connect. They wait for the server's first bytes: without these, a call that is lost
+        with the connection could have been executed, and could not be repeated."""
+        self.is_ready()
+        yield from self.channel.attempts(waits_for_server=True)
+
+    def dial_error(self, cause: Exception) -> EtcdError:
+        """Return the error of a failed attempt, with the text of Go's dialer."""
+        if isinstance(cause, NoPreface):
+            return errors.preface_error(cause.__cause__, self.endpoint.shown)
+        return errors.dial_error(self.endpoint.shown, self.endpoint.network, cause)
+
+    def _notice_loss(self, now: float) -> None:
+        """Read what has arrived while the client was idle: only a read shows that the server has closed the connection.
+        A write that is lost with the connection could not be repeated."""
+        try:
+            self.channel.wait_input(now + LOOK_SECONDS)
+        except TimeoutError:
+            pass
+
+
+class Pool:
+    """Belongs to one thread. Only `interrupt` is for other threads."""
+
+    def __init__(self, health: Health, dialing: Dialing) -> None:
+        self._health = health
+        self._dialing = dialing
+        self._connections: list[Connection | None] = [None] * len(health.endpoints)
+        self._is_over = False  # set by `interrupt`
+        self.authenticating = nullcontext()  # one thread needs no lock
+
+    def find_ready(self, at: int) -> Connection | None:
+        """Return the connection of a place if it is connected."""
+        self._check_open()
+        connection = self._connections[at]
+        return connection if connection is not None and connection.is_ready() else None
+
+    def dial(self, first: int, deadline: float | None, without: Collection[int] = ()) -> Connection | EtcdError | None:
+        """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""
+        connections = (self._connection(at) for at in self._health.order(first, without))
+        race: Race[Connection] = Race(self._dialing.seconds_max, self._health.stagger_seconds(deadline))
+        attempts = ((connection, attempt) for connection in connections for attempt in connection.attempts())
+        winner = race.run(attempts, inf if deadline is None else deadline, self._check_open)
+        self._check_open()
+        error = None
+        for connection, cause in race.failures.items():
+            error = connection.dial_error(cause)
+            self._health.note_failure(connection.place, error)
+        return winner or error
+
+    def pause(self, seconds: float, deadline: float | None = None) -> None:
+        until = time.monotonic() + seconds
+        if deadline is not None:
+            until = min(until, deadline)
+        while not self._is_over and (remaining := until - time.monotonic()) > 0:
+            time.sleep(min(remaining, NOTICE_SECONDS))
+
+    @staticmethod
+    def read(stream: BlockingStream, seconds: float | None) -> bytes | None:
+        """Return the next message of a stream. Raise TimeoutError if none comes in time."""
+        return stream.read(seconds)
+
+    def add_watcher(self, watcher: Watcher) -> None:
+        """Nothing to do: no watch is being read while its thread closes the pool."""
+
+    def close(self) -> None:
+        for connection in self._connections:
+            if connection is not None:
+                connection.channel.close()
+
+    def interrupt(self) -> None:
+        """End it for good: the call that waits fails, and every later one."""
+        self._is_over = True
+        for connection in self._connections:
+            if connection is not None:
+                connection.channel.interrupt()
+
+    def _check_open(self) -> None:
+        """Raise EtcdError after `interrupt`."""
+        if self._is_over:
+            self.close()
+            raise errors.closed_error()
+
+    def _connection(self, at: int) -> Connection:
+        connection = self._connections[at]
+        if connection is None:
+            connection = self._connections[at] = Connection(self._health.endpoints[at], self._dialing, at)
+        return connection

@@ -1,0 +1,86 @@
+# Generated from client/rpc/aio_renewal.py by tools/generate_sync_client.py. Do not edit.
+"""The renewals of one lease. Every keep-alive of the clients and of etcdctl is made here."""
+
+from __future__ import annotations
+
+from math import inf
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
+from etcdkit.client.rpc import errors, method, retry
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.client import RpcClient
+    from etcdkit.transport.grpc.blocking import BlockingStream
+
+# A member gets at least so long for its answer before another one is asked.
+PATIENCE_SECONDS_MIN: Final = 1.0
+# What is assumed to be left of a lease whose TTL is not known yet.
+LEFT_SECONDS_DEFAULT: Final = 5.0
+
+
+class Renewal:
+    """Keeps one stream between renewals, and opens another one if it is lost or silent."""
+
+    def __init__(self, client: RpcClient, lease_id: int) -> None:
+        self._client = client
+        self._request = rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
+        self._stream: BlockingStream | None = None
+        self._left_seconds = LEFT_SECONDS_DEFAULT  # of the lease, when a renewal is due
+
+    def renew(self, seconds: float | None) -> rpc.LeaseKeepAliveResponse:
+        """Renew the lease within that time; a TTL of 0 in the answer says that it does not exist. Raise EtcdError."""
+        deadline = self._client.deadline(seconds)
+        endpoints = len(self._client.endpoints)
+        left = self._left_seconds if deadline is None else deadline - monotonic()
+        patience = max(left / endpoints, PATIENCE_SECONDS_MIN) if endpoints > 1 else inf
+        refusals = 0
+        while True:
+            try:
+                answer = self._attempt(deadline, patience)
+            except EtcdError as error:
+                lost = self._stream
+                self.close()
+                refusals += retry.is_stale_token(error)
+                if not retry.may_renew_again(error, failures=refusals, endpoints=endpoints):
+                    raise errors.client_error(error) from None
+                self._client.note_lost(lost, method.LEASE_KEEP_ALIVE_PATH, error)
+                if error.code != DEADLINE_EXCEEDED:
+                    self._client.pool.pause(min(retry.KEEP_ALIVE_PAUSE_SECONDS, left / 10), deadline)
+                if deadline is not None and monotonic() >= deadline:
+                    late = EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED)
+                    raise errors.with_reason(late, error.reason or error.text) from None
+            except BaseException:
+                self.close()  # the next renewal would take the answer to this one for its own
+                raise
+            else:
+                self._left_seconds = answer.TTL - answer.TTL / retry.KEEP_ALIVES_PER_TTL
+                return answer
+
+    def close(self) -> None:
+        """End the stream; a later renewal opens another one."""
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            stream.cancel()
+
+    def __enter__(self) -> Renewal:
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        self.close()
+
+    def _attempt(self, deadline: float | None, patience: float) -> rpc.LeaseKeepAliveResponse:
+        if self._stream is None:
+            self._stream = self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline)
+        stream = self._stream
+        stream.write(self._request)
+        seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
+        try:
+            message = self._client.pool.read(stream, None if seconds == inf else seconds)
+        except TimeoutError:
+            raise EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED) from None
+        if message is None:
+            raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
+        return rpc.LeaseKeepAliveResponse.FromString(message)

@@ -1,0 +1,71 @@
+"""The steps of one attempt to connect, on a socket that does not block. `race` runs them."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+from collections.abc import Callable, Generator
+from selectors import EVENT_READ, EVENT_WRITE
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+if TYPE_CHECKING:
+    from etcdkit.transport.grpc.client_call import Address
+    from etcdkit.transport.grpc.race import Attempt, Wait
+
+Result = TypeVar("Result")
+
+# By name, because the ssl module is only loaded if TLS is used.
+_EVENT_OF_ERROR: Final = {
+    "BlockingIOError": EVENT_READ,
+    "SSLWantReadError": EVENT_READ,
+    "SSLWantWriteError": EVENT_WRITE,
+}
+
+
+class NoPreface(OSError):
+    """The connection was made, but ended before the server's first bytes. Without a cause: the server closed it."""
+
+
+def resolve(address: Address) -> list[tuple[int, Any]]:
+    """Return family and socket address of each place where the server may be. Raise OSError, UnicodeError."""
+    if address.unix_path:
+        return [(socket.AF_UNIX, address.unix_path)]
+    found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+    return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
+
+
+def connect(sock: socket.socket, place: Any) -> Attempt:
+    """Connect a new socket."""
+    sock.setblocking(False)
+    number = sock.connect_ex(place)
+    if number == errno.EINPROGRESS:
+        yield sock, EVENT_WRITE
+        number = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+    if number:
+        raise OSError(number, os.strerror(number))
+    if sock.family != socket.AF_UNIX:
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+
+def when_ready(sock: socket.socket, step: Callable[[], Result]) -> Generator[Wait, None, Result]:
+    """Repeat a read or a TLS handshake until it needs no more waiting; return its result."""
+    while True:
+        try:
+            return step()
+        except OSError as error:
+            event = _EVENT_OF_ERROR.get(type(error).__name__)
+            if event is None:
+                raise
+        yield sock, event
+
+
+def failed(error: Exception) -> Attempt:
+    """Return an attempt that fails at once."""
+    yield from ()
+    raise error
+
+
+def succeeded() -> Attempt:
+    """Return an attempt that succeeds at once."""
+    yield from ()
