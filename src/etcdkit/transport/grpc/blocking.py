@@ -309,8 +309,10 @@ class BlockingChannel:
             try:
                 # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
                 # and gevent are no sockets of the system, but wrap one.
-                kind = _socket.socket if isinstance(sock, _socket.socket) else type(sock)
-                kind.shutdown(sock, socket.SHUT_RDWR)
+                if isinstance(sock, _socket.socket):
+                    _socket.socket.shutdown(sock, socket.SHUT_RDWR)
+                else:
+                    sock.shutdown(socket.SHUT_RDWR)
             except OSError:
                 return  # it has ended by itself
 
@@ -413,7 +415,7 @@ class BlockingChannel:
             session.connection_made(_SocketTransport(sock))
             if waits_for_server:
                 yield from _read_preface(sock, session)
-            sock.settimeout(None)
+            sock.setblocking(True)
         except BaseException:
             session.connection_lost(None)
             sock.close()
