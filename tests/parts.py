@@ -9,11 +9,13 @@ Rules
 
 from __future__ import annotations
 
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 SKIPPED = "etcdkit/skipped"  # key in pytest's cache
+FILES_SHOWN = 30
 
 
 def add_option(parser: pytest.Parser) -> None:
@@ -37,6 +39,7 @@ class Part:
         self._rest = read_rest(config.rootpath) + (config.cache.get(SKIPPED, []) if self._is_rest else [])
         self._files = [entry.partition("::")[0] for entry in self._rest]
         self._skipped = []
+        self._seconds = Counter()  # by file
 
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
         """Do not import files that have no test of this part."""
@@ -57,11 +60,19 @@ class Part:
     def _place_of_file(self, item: pytest.Item) -> int:
         return next(place for place, file in enumerate(self._files) if covers(file, item.nodeid))
 
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:
             self._skipped.append(report.nodeid)
 
-    pytest_collectreport = pytest_runtest_logreport  # a whole file can be skipped, too
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._seconds[report.nodeid.partition("::")[0]] += report.duration
+        if report.skipped:
+            self._skipped.append(report.nodeid)
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        terminalreporter.section(f"slowest files, of {self._seconds.total():.0f} s in all")
+        for file, seconds in self._seconds.most_common(FILES_SHOWN):
+            terminalreporter.line(f"{seconds:.1f}s {file}")
 
     def pytest_sessionfinish(self) -> None:
         # With xdist, only the controlling process has seen all reports.
