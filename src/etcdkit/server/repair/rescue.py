@@ -22,6 +22,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ENTRY_NORMAL
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.database_state import DatabaseState, find_states
+from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import changes_keys, replay, replay_v2
 from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.server.repair.lost_writes import restore_lost_writes
@@ -30,7 +31,6 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.remains import LogRemains, read_remains
 
 
 @dataclass(slots=True)

@@ -1,6 +1,6 @@
 """Reads all entries that are left in a damaged log, also those after the damage, and says where it is damaged.
 
-A member refuses such a log (`reader`), because it must not go on without the lost entries. A rescue wants the others.
+A member refuses such a log (`storage.wal.reader`), because it must not go on without the lost entries. A rescue wants the others.
 
 After a damaged record the next one is searched for: frames begin at multiples of eight. The running checksum is unknown
 there, but each record stores it, so a record is trusted if the one after it continues its checksum, or if it is the

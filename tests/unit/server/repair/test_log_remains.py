@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.pb.raft_values import ConfState, Entry, HardState
+from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.storage.wal import Wal, WalSnapshot
-from etcdkit.storage.wal.remains import LogRemains, read_remains
 
 COUNT = 60
 
