@@ -100,6 +100,8 @@ class _Walk:
         self._is_branch_lost = False
         self._counts = [0] * buckets.COUNT  # of given items
         self._compacted = b""  # the key of the compacted revision
+        self._remains: dict[bytes, bytes] = {}  # records in damaged leaves; their unused part may hold old copies
+        self._loose: set[bytes] = set()  # given records that no tree leads to
 
     def run(self) -> Salvage:
         databases = self._read_databases()
@@ -120,6 +122,8 @@ class _Walk:
             self._found.damaged_pages += 1
         elif self._is_branch_lost:
             self._take_orphans(free)
+        for key, value in self._remains.items():
+            self._give_copy(key, value)
         self._settle_gaps(entries)
         if free and self._found.gaps:
             self._take_old_copies(free)
@@ -203,19 +207,24 @@ class _Walk:
         self._counts[bucket] += 1
         self._take(bucket, key, value)
 
+    def _give_copy(self, key: bytes, value: bytes) -> None:
+        """Give a record that fills a gap, once. It does not count if a compaction may have removed it."""
+        if key not in self._loose and any(gap.covers(buckets.KEY, key) for gap in self._found.gaps):
+            self._loose.add(key)
+            self._counts[buckets.KEY] += key > self._compacted
+            self._take(buckets.KEY, key, value)
+
     def _take_remains(self, bucket: Bucket, page: bytes) -> None:
-        """Give the records of a page whose head is damaged."""
+        """Collect the records of a page whose head is damaged."""
         if bucket != buckets.KEY:
             return
-        found: set[bytes] = set()
         for match in _RECORD.finditer(page):
             start = match.end()
             low, high, flags, key_bytes = struct.unpack_from("<HHHH", page, start - 8) if start >= 8 else (0, 0, 1, 0)
             size = low | high << 16
             key, value = page[start : start + key_bytes], page[start + key_bytes : start + key_bytes + size]
-            if not flags and size and len(value) == size and key not in found and is_valid(bucket, key, value):
-                found.add(key)
-                self._give(bucket, key, value)
+            if not flags and size and len(value) == size and is_valid(bucket, key, value):
+                self._remains[key] = value
 
     def _take_orphans(self, free: set[int]) -> None:
         """Give the items of leaves that no readable branch leads to."""
@@ -231,6 +240,7 @@ class _Walk:
                 key, value = real_item(node.key, node.value)
                 bucket = find_bucket(key, value)
                 if bucket is not None:
+                    self._loose.add(key)
                     self._counts[bucket] += 1
                     self._take(bucket, key, value)
 
@@ -247,4 +257,4 @@ class _Walk:
         is_exact = len(found) == self._found.missing_records
         for key, value in found.items():
             if is_exact or key > self._compacted:
-                self._give(buckets.KEY, key, value)
+                self._give_copy(key, value)

@@ -86,3 +86,15 @@ def test_gaps_are_named_by_revisions() -> None:
     assert str(Gap(buckets.KEY, None, None)) == "keys written between revision 1 and the newest"
     assert str(Gap(buckets.LEASE, None, None)) == "some of the bucket lease"
     assert gap.covers(buckets.KEY, encode_revision(8, 0)) and not gap.covers(buckets.KEY, encode_revision(9, 0))
+
+
+def test_an_old_copy_in_a_damaged_leaf_does_not_stand_for_a_lost_record(data: Path) -> None:
+    """The unused part of a page may hold records of another page."""
+    whole, _ = read(data)
+    content = bytearray(data.read_bytes())
+    leaves = [number for number in pages_of(data, LEAF) if content[number * 4096 :][:4096].count(b"key/") > 20]
+    damaged, intact = leaves[5] * 4096, leaves[50] * 4096
+    content[damaged : damaged + 4096] = bytes(16) + content[intact + 16 : intact + 4096]
+    data.write_bytes(content)
+    found, salvage = read(data)
+    assert salvage.gaps and salvage.missing_records == len(whole) - len(found) > 0
