@@ -8,12 +8,15 @@ nothing                 the state before the first entry of the log
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.page_file import PageFile, Roots
@@ -22,11 +25,34 @@ from etcdkit.storage.backend.unfinished_commit import Item, read_unfinished
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
-from etcdkit.storage.schema.revisions import decode_revision
+from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision
 
 Take = Callable[[Bucket, bytes, bytes], None]
 # Items between two commits of a copy.
 COMMIT_ITEMS = 20_000
+_ZERO_SECTOR = bytes(511)  # its last byte may be the padding after a record
+# A larger record has pages of its own, so nothing else is hit if its last sector is lost.
+_LARGE_BYTES = 2000
+# Every object of Kubernetes ends with an empty field.
+_KUBERNETES_END = b'"\0'
+
+
+class Suspect(NamedTuple):
+    """A record whose value may be damaged."""
+
+    key: bytes
+    revision: int
+    digest: bytes  # see `digest_of`
+
+
+def digest_of(key: bytes, value: bytes) -> bytes:
+    """Return a short name for a put, by which its request and its record find each other."""
+    return hashlib.blake2b(b"%d %b%b" % (len(key), key, value), digest_size=16).digest()
+
+
+def _suspect(record: bytes, stored: bytes) -> Suspect:
+    kv = KeyValue.FromString(stored)
+    return Suspect(kv.key, decode_revision(record)[0], digest_of(kv.key, kv.value))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -36,15 +62,26 @@ class DatabaseState:
     name: str
     read: Callable[[Take], None]  # gives all items that are left
     index: int = 0  # the last entry whose effects it has; 0 if that is lost
+    older_index: int = 0  # that of the state before it, if its own is lost
     revision: int = 0
     gaps: list[Gap] = field(default_factory=list)
     missing_records: int | None = 0
     is_openable: bool = False  # by LMDB, as it is
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
+    # Pages have no checksums. These records can be read, but have zeros where a lost sector would leave them.
+    suspects: list[Suspect] = field(default_factory=list)
 
     @property
     def is_whole(self) -> bool:
         return not self.gaps
+
+    @property
+    def key_gaps(self) -> list[Gap]:
+        return [gap for gap in self.gaps if gap.bucket == buckets.KEY]
+
+    def lacks(self, *wanted: Bucket) -> bool:
+        """Return whether items of one of these buckets may be missing."""
+        return any(gap.bucket in wanted for gap in self.gaps)
 
     def copy_to(self, backend: Backend) -> None:
         """Write all items to an empty database."""
@@ -60,7 +97,7 @@ class DatabaseState:
 
         self.read(put)
         # The backend's own index is written with the next entry, and must not go back.
-        backend.end_entry(self.index, 0)
+        backend.end_entry(self.index or self.older_index, 0)
         backend.flush()
 
 
@@ -94,12 +131,33 @@ class _Summary:
     def __init__(self) -> None:
         self.index = 0
         self.newest = b""
+        self.compacted = 0
+        self.empty: list[bytes] = []  # records without content
+        self.with_zero_sector: list[Suspect] = []
+        self.with_zero_end: list[Suspect] = []
 
     def take(self, bucket: Bucket, key: bytes, value: bytes) -> None:
         if bucket == buckets.KEY:
             self.newest = max(self.newest, key)
+            if not value:
+                self.empty.append(key)
+            elif _ZERO_SECTOR in value or (len(value) > _LARGE_BYTES and value.endswith(b"\0\0")):
+                self.with_zero_sector.append(_suspect(key, value))
+            elif value.endswith(b"\0") and not value.endswith(_KUBERNETES_END):
+                self.with_zero_end.append(_suspect(key, value))
         elif bucket == buckets.META and key == meta.CONSISTENT_INDEX and len(value) == 8:
             self.index = meta.decode_u64(value)
+        elif bucket == buckets.META and key == meta.SCHEDULED_COMPACT_REVISION and is_revision(value):
+            self.compacted = decode_revision(value)[0]
+
+    def find_emptied(self) -> list[Gap]:
+        """Return a gap for each record whose size was zeroed. Only the mark of a raised revision is empty by right."""
+        revisions = [decode_revision(key)[0] for key in self.empty]
+        return [
+            Gap(buckets.KEY, encode_revision(revision - 1, 0), encode_revision(revision + 1, 0))
+            for revision in revisions
+            if revision > self.compacted
+        ]
 
     @property
     def revision(self) -> int:
@@ -114,22 +172,25 @@ def _read_store(path: Path) -> list[DatabaseState]:
         for roots in file.roots:
             summary = _Summary()
             salvage = read_pages(file, roots, summary.take)
+            emptied = summary.find_emptied()
             state = DatabaseState(
                 name=str(path),
-                read=partial(_read_states, path, [roots], []),
+                read=partial(_read_states, path, [roots], emptied),
                 index=summary.index,
                 revision=summary.revision,
-                gaps=salvage.gaps,
-                missing_records=salvage.missing_records,
-                is_openable=salvage.is_whole and len(file.roots) == 2,
+                gaps=salvage.gaps + emptied,
+                missing_records=None if emptied else salvage.missing_records,
+                is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
                 unfinished=[] if states else read_unfinished(file, roots, summary.newest),
+                # A lost sector that is not within one value also hits the head of a record, which is noticed.
+                suspects=summary.with_zero_sector + (summary.with_zero_end if salvage.damaged_pages else []),
             )
             states.append(state)
             if state.is_openable:
                 return states
         if len(states) == 2:  # What is damaged in the newer state may be whole in the older one.
             states[0].read = partial(_read_states, path, file.roots, states[0].gaps)
-            states[0].index = states[0].index or states[1].index
+            states[0].older_index = states[1].index
     finally:
         file.close()
     return states
@@ -142,11 +203,15 @@ def _read_states(path: Path, states: list[Roots], gaps: list[Gap], take: Take) -
         if any(gap.covers(bucket, key) for gap in gaps):
             take(bucket, key, value)
 
+    def take_intact(bucket: Bucket, key: bytes, value: bytes) -> None:
+        if value or bucket != buckets.KEY or not any(gap.covers(bucket, key) for gap in gaps):
+            take(bucket, key, value)
+
     file = PageFile(path)
     try:
         for roots in states[1:]:
             read_pages(file, roots, take_missing)
-        read_pages(file, states[0], take)
+        read_pages(file, states[0], take_intact)
     finally:
         file.close()
 

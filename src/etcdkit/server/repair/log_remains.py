@@ -1,10 +1,12 @@
 """Reads all entries that are left in a damaged log, also those after the damage, and says where it is damaged.
 
-A member refuses such a log (`storage.wal.reader`), because it must not go on without the lost entries. A rescue wants the others.
+A member refuses such a log, because it must not go on without the lost entries. A rescue wants the others.
 
-After a damaged record the next one is searched for: frames begin at multiples of eight. The running checksum is unknown
-there, but each record stores it, so a record is trusted if the one after it continues its checksum, or if it is the
-last. An entry replaces all earlier ones from its index on, as in a whole log.
+After a damaged record the next one is searched for: frames begin at multiples of eight. Each record stores the running
+checksum, so a record can be verified if the head of the one before it is readable.
+
+An entry replaces all earlier ones from its index on, as in a whole log. The lost records may have replaced entries,
+too. So an entry before a gap stays only if it was committed, or if the leader that wrote it also wrote the next one.
 """
 
 from __future__ import annotations
@@ -36,6 +38,7 @@ from etcdkit.storage.wal.record import (
 from etcdkit.storage.wal.segment import Segment
 
 _RECORD_BEGIN: Final = re.compile(rb"\x08[\x01-\x05]\x10")
+_NOT_ZERO: Final = re.compile(rb"[^\0]")
 
 
 @dataclass(slots=True)
@@ -43,43 +46,69 @@ class LogRemains:
     """What is left of a log."""
 
     entries: list[Entry] = field(default_factory=list)  # Invariant: ascending; there may be gaps.
+    unverified: set[int] = field(default_factory=set)  # indexes of entries whose checksum could not be checked
     metadata: bytes = b""
     commit: int = 0  # the highest that the log records
+    settled: int = 0  # the entries up to this index are the committed ones
     snapshots: set[tuple[int, int]] = field(default_factory=set)  # (term, index)
     faults: list[str] = field(default_factory=list)  # where it is damaged
     is_end_damaged: bool = False  # no entry follows the last damage: it is unknown what was lost there
+    is_end_abrupt: bool = False  # it ends as after an interrupted write, or as a file that was cut off
 
     def entries_after(self, index: int) -> list[Entry]:
         return [entry for entry in self.entries if entry.index > index]
 
+    def run_after(self, index: int) -> list[Entry]:
+        """Return the verified entries that follow `index` without a gap."""
+        run: list[Entry] = []
+        for entry in self.entries_after(index):
+            if entry.index != index + len(run) + 1 or entry.index in self.unverified:
+                break
+            run.append(entry)
+        return run
+
     def reaches_from(self, index: int) -> int:
         """Return the index up to which no entry after `index` is missing."""
-        for entry in self.entries:
-            if entry.index == index + 1:
-                index += 1
-            elif entry.index > index:
-                break
-        return index
+        return index + len(self.run_after(index))
 
     def add_fault(self, text: str) -> None:
         self.faults.append(text)
         self.is_end_damaged = True
 
-    def add(self, record_type: int, payload: bytes) -> None:
+    def add(self, record_type: int, payload: bytes, *, is_verified: bool = True) -> None:
         """Take one record. Raise MalformedRecord."""
         if record_type == ENTRY:
-            entry = decode_entry(payload)
-            self.is_end_damaged = False
-            while self.entries and self.entries[-1].index >= entry.index:
-                self.entries.pop()
-            self.entries.append(entry)
+            self._add_entry(decode_entry(payload), is_verified)
+        elif not is_verified:
+            return
         elif record_type == STATE:
             self.commit = max(self.commit, decode_hard_state(payload).commit)
+            self._settle()
         elif record_type == METADATA:
             self.metadata = self.metadata or payload
         elif record_type == SNAPSHOT:
             snapshot = decode_snapshot(payload)
             self.snapshots.add((snapshot.term, snapshot.index))
+            if not any(entry.term >= snapshot.term for entry in self.entries[-1:]):
+                self._drop_unsettled(but_for_term=snapshot.term)  # it came from a leader, and replaced the log
+
+    def _add_entry(self, entry: Entry, is_verified: bool) -> None:
+        while self.entries and self.entries[-1].index >= entry.index:
+            self.unverified.discard(self.entries.pop().index)
+        if self.is_end_damaged or (self.entries and self.entries[-1].index + 1 < entry.index):
+            self._drop_unsettled(but_for_term=entry.term)
+        self.is_end_damaged = False
+        self.entries.append(entry)
+        if not is_verified:
+            self.unverified.add(entry.index)
+
+    def _settle(self) -> None:
+        if self.entries and not self.is_end_damaged:
+            self.settled = max(self.settled, min(self.commit, self.entries[-1].index))
+
+    def _drop_unsettled(self, *, but_for_term: int) -> None:
+        while self.entries and self.entries[-1].index > self.settled and self.entries[-1].term != but_for_term:
+            self.unverified.discard(self.entries.pop().index)
 
 
 def read_remains(directory: str) -> LogRemains:
@@ -121,40 +150,57 @@ def _read_segment(segment: Segment, remains: LogRemains) -> int | None:
     except MalformedRecord as error:
         remains.add_fault(str(segment.error(segment.end, str(error))))
     else:
+        # The last segment has unused space at its end; the others are cut to their size.
+        remains.is_end_abrupt = segment.is_torn or segment.end == len(segment.data)
         return segment.crc
-    return _read_after_damage(segment.data, segment.end, remains)
+    return _read_after_damage(segment, remains)
 
 
-def _read_after_damage(data: bytes, position: int, remains: LogRemains) -> int | None:
-    """Take the records after the damaged one at `position`; return the last checksum."""
-    crc: int | None = None
-    damaged = read_frame(data, position)
-    if damaged is not None:  # Its content is wrong, but its checksum may be right.
-        crc, position = damaged.crc, damaged.end
-    while (frame := _find_trusted(data, position, crc)) is not None:
-        if frame.payload is not None:
-            try:
-                remains.add(frame.type, frame.payload)
-            except MalformedRecord as error:
-                remains.add_fault(f"a record that ends at offset {frame.end} is damaged: {error}")
-        crc, position = frame.crc, frame.end
-    return crc
+def _read_after_damage(segment: Segment, remains: LogRemains) -> int | None:
+    """Take the records after the first damaged one; return the last checksum."""
+    data, position = segment.data, segment.end
+    expected = [segment.crc]  # what the next record may continue; empty if that is lost
+    is_in_damage = True
+    while _NOT_ZERO.search(data, position):
+        frame = read_frame(data, position)
+        if frame is not None and _take(data, frame, expected, remains):
+            expected, position, is_in_damage = [frame.crc], frame.end, False
+            continue
+        if not is_in_damage:
+            remains.add_fault(str(segment.error(position, "another record cannot be read")))
+            is_in_damage = True
+        if frame is None:
+            expected, position = [], _find_frame(data, position + FRAME_HEAD_BYTES)
+        else:  # Either its content is wrong, or its checksum.
+            computed = [google_crc32c.extend(crc, frame.payload or b"") for crc in expected[:1]]
+            expected, position = [frame.crc, *computed], frame.end
+    remains.is_end_abrupt = position == len(data)
+    return None if is_in_damage else expected[0]
 
 
-def _find_trusted(data: bytes, position: int, crc: int | None) -> Frame | None:
-    """Return the next record that continues `crc`, or that the record after it continues."""
-    frame = read_frame(data, position)
-    if frame is not None and crc is not None and _continues(frame, crc):
-        return frame
+def _take(data: bytes, frame: Frame, expected: list[int], remains: LogRemains) -> bool:
+    """Add a record unless it is damaged; return whether it was added."""
+    if expected:
+        is_sound = any(_continues(frame, crc) for crc in expected)
+    else:
+        following = read_frame(data, frame.end)
+        is_sound = following is None or _continues(following, frame.crc)
+    if is_sound and frame.payload is not None:
+        try:
+            remains.add(frame.type, frame.payload, is_verified=bool(expected))
+        except MalformedRecord:
+            return False
+    return is_sound
+
+
+def _find_frame(data: bytes, position: int) -> int:
+    """Return the offset of the first complete frame at or after `position`; the size of `data` if there is none."""
     while (match := _RECORD_BEGIN.search(data, position + FRAME_HEAD_BYTES)) is not None:
         position = match.start() - FRAME_HEAD_BYTES
-        frame = None if position & 7 else read_frame(data, position)
-        if frame is not None:
-            following = read_frame(data, frame.end)
-            if following is None or _continues(following, frame.crc):
-                return frame
+        if not position & 7 and read_frame(data, position) is not None:
+            return position
         position += 1
-    return None
+    return len(data)
 
 
 def _continues(frame: Frame, crc: int) -> bool:

@@ -1,130 +1,194 @@
-"""Applies entries of a log to a database and a v2 store, without a member: what a start would do after a crash.
+"""Applies entries of a log with the member's own applier, but without a member.
 
-Left out is what tells of members: the result begins a new cluster. All entries count as committed, because the log
-learns late of commits that clients were told of. So a request whose result no client knows may be applied, too.
+The database and the v2 store are replayed apart, because damage may end one of them earlier than the other. Changes of
+members belong to the v2 store: they count in its index, which v2 requests compare and which names in-order keys.
 """
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 
-from etcdkit.base.errors import LeaseNotFound
+from etcdkit.base.errors import LeaseNotFound, TooManyLearners
 from etcdkit.base.invariant import InvariantError
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
+from etcdkit.pb import raft_pb2, rpc_pb2
+from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, Snapshot
+from etcdkit.server.bootstrap.recover import prepare_backend
 from etcdkit.state.alarm import AlarmStore
-from etcdkit.state.apply.applier import Applier
+from etcdkit.state.apply.applier import Applier, Result
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
-from etcdkit.state.v2store import V2Error, V2Store
-from etcdkit.state.v2store.requests import apply_request, read_request
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 
 # Entries between two commits: what was not committed yet is in memory.
 COMMIT_ENTRIES: Final = 5000
 ELECTION_SECONDS: Final = 1.0
-MEMBERS_PATH: Final = b"/0/"
+_LAST_INDEX: Final = (1 << 63) - 1
 
 
-@dataclass(slots=True)
-class ReplayResult:
-    """What happened to the entries."""
-
-    applied: int = 0
-    unreadable: list[int] = field(default_factory=list)  # their indexes
-    without_lease: int = 0  # puts whose lease is lost; the key was kept
-
-
-def _decode(entry: Entry) -> Proposal | None:
-    """Return the request of an entry; None if it has none, or one that tells of members. Raise InvariantError."""
+def find_v3_request(entry: Entry) -> Proposal | None:
+    """Return the request of an entry if it is for the database. Raise InvariantError if it cannot be read."""
     if entry.type != ENTRY_NORMAL or not entry.data:
         return None
     proposal = decode_entry_data(entry.data)
-    is_of_members = proposal.kind in kinds.MEMBERSHIP_KINDS or (
-        proposal.kind == kinds.V2 and proposal.request.Path.startswith(MEMBERS_PATH)
-    )
-    return None if is_of_members else proposal
+    return None if proposal.kind == kinds.V2 or proposal.kind in kinds.MEMBERSHIP_KINDS else proposal
 
 
-def changes_keys(entry: Entry) -> bool:
+def changes_database(entry: Entry) -> bool:
     """Return whether an entry may change the database."""
     try:
-        proposal = _decode(entry)
+        return find_v3_request(entry) is not None
     except InvariantError:
         return True
-    return proposal is not None and proposal.kind != kinds.V2
 
 
-def replay_v2(entries: Iterable[Entry], v2store: V2Store) -> None:
-    """Apply the requests of v2 clients. A refused one was refused then, too."""
-    v2store.now_ns = time.time_ns()
-    for entry in entries:
+def walk_txn(txn: rpc_pb2.TxnRequest) -> Iterator[rpc_pb2.TxnRequest]:
+    """Yield a transaction and all that are nested in it."""
+    pending = [txn]
+    while pending:
+        level = pending.pop()
+        yield level
+        nested = [op.request_txn for op in (*level.success, *level.failure) if op.HasField("request_txn")]
+        pending += map(rpc_pb2.TxnRequest.FromString, nested)
+
+
+def puts_of(proposal: Proposal) -> list[rpc_pb2.PutRequest]:
+    """Return the puts of a request; of a transaction those of both branches."""
+    if proposal.kind != kinds.TXN:
+        return [proposal.request] if proposal.kind == kinds.PUT else []
+    operations = (op for level in walk_txn(proposal.request) for op in (*level.success, *level.failure))
+    return [op.request_put for op in operations if op.HasField("request_put")]
+
+
+class _OfflineMembership(ClusterMembership):
+    """A membership that does not depend on the version and the flags of this program, but on those of the member."""
+
+    accepted_ids: Collection[int] = ()
+
+    def check_change(self, change: raft_pb2.ConfChange) -> None:
         try:
-            proposal = _decode(entry)
+            super().check_change(change)
+        except TooManyLearners:
+            if change.node_id not in self.accepted_ids:
+                raise
+
+    def _check_local_version(self) -> None:
+        """No member starts here, so the cluster may have any version."""
+
+
+class Replay:
+    """The state of a member on a database, as after its start."""
+
+    def __init__(self, backend: Backend, v2store: V2Store | None = None) -> None:
+        v2store = v2store or V2Store()
+        prepare_backend(backend)
+        self.backend = backend
+        self.lessor = Lessor(backend, ttl_seconds_min=minimum_ttl_seconds(ELECTION_SECONDS))
+        self.store = Store(backend, self.lessor)
+        self.store.restore()
+        self.lessor.bind(self.store)
+        self.membership = _OfflineMembership(v2store, backend)
+        self.membership.recover()
+        self.applier = Applier(
+            store=self.store,
+            lessor=self.lessor,
+            alarms=AlarmStore(backend),
+            membership=self.membership,
+            v2store=v2store,
+            backend=backend,
+        )
+
+    def apply(self, entry: Entry) -> Result | None:
+        """Apply one entry, and return the answer to its request. Raise InvariantError where a member would end."""
+        if entry.type != ENTRY_NORMAL:
+            self.applier.apply_conf_change(entry, lambda change: ConfState())
+            return None
+        while (outcome := self.applier.apply_entry(entry)) is None:
+            continue  # it runs in slices
+        if entry.index % COMMIT_ENTRIES == 0:
+            self.backend.flush()
+        return outcome[1]
+
+    def apply_v3(self, entry: Entry) -> Result | None:
+        """Do the same, but only count an entry that is not for the database."""
+        return self.apply(entry if changes_database(entry) else Entry(entry.term, entry.index))
+
+    def depends_on_keys(self, entry: Entry) -> bool:
+        """Return whether what an entry writes, or whether it is refused, depends on the keys that exist."""
+        proposal = find_v3_request(entry)
+        if proposal is None:
+            return False
+        if proposal.kind in (kinds.LEASE_REVOKE, kinds.COMPACTION):
+            return True
+        if proposal.kind == kinds.TXN and _reads_keys(proposal.request):
+            return True
+        is_checked = self.applier.auth.is_enabled  # a user of a lease needs permission for all its keys
+        return any(put.ignore_value or put.ignore_lease or (put.lease and is_checked) for put in puts_of(proposal))
+
+    def apply_after_gap(self, entry: Entry) -> bool:
+        """Apply an entry although earlier ones are lost. Return whether it is a put that had to drop its lease."""
+        try:
+            answer, proposal = self.apply_v3(entry), find_v3_request(entry)
         except InvariantError:
-            continue
-        if proposal is not None and proposal.kind == kinds.V2:
-            try:
-                apply_request(v2store, read_request(proposal.request))
-            except V2Error:
-                continue
+            return False
+        if proposal is None or proposal.kind != kinds.PUT or not isinstance(answer, LeaseNotFound):
+            return False
+        self.store.put(proposal.request.key, proposal.request.value)
+        self.backend.end_batch()
+        return True
 
 
-def open_store(backend: Backend) -> Store:
-    """Return the keys and leases of a database, as a member has them after its start."""
-    lessor = Lessor(backend, ttl_seconds_min=minimum_ttl_seconds(ELECTION_SECONDS))
-    store = Store(backend, lessor)
-    store.restore()
-    lessor.bind(store)
-    return store
-
-
-def replay(entries: Iterable[Entry], backend: Backend, *, is_complete: bool) -> ReplayResult:
-    """Apply the entries after the database's own index.
-
-    Without `is_complete` earlier entries are missing: a put may then name a lease that is lost, and is done without it.
-    """
-    store = open_store(backend)
-    assert isinstance(store.lessor, Lessor)
-    unused = V2Store()
-    applier = Applier(
-        store=store,
-        lessor=store.lessor,
-        alarms=AlarmStore(backend),
-        membership=ClusterMembership(unused, backend),
-        v2store=unused,
-        backend=backend,
+def _reads_keys(txn: rpc_pb2.TxnRequest) -> bool:
+    """A range at a revision that does not exist fails the whole transaction."""
+    return any(
+        level.compare or any(op.request_range.revision for op in (*level.success, *level.failure))
+        for level in walk_txn(txn)
     )
-    result = ReplayResult()
-    for entry in entries:
-        if entry.index <= backend.consistent_index:
-            continue
-        try:
-            proposal = _decode(entry)
-        except InvariantError:
-            result.unreadable.append(entry.index)
-            proposal = None
-        if proposal is None or proposal.kind == kinds.V2:
-            backend.end_entry(entry.index, entry.term)
-            continue
-        answer = _apply(applier, entry)
-        result.applied += 1
-        if not is_complete and isinstance(answer, LeaseNotFound) and proposal.kind == kinds.PUT:
-            store.put(proposal.request.key, proposal.request.value)
-            backend.end_batch()
-            result.without_lease += 1
-        if result.applied % COMMIT_ENTRIES == 0:
-            backend.flush()
-    backend.flush()
-    return result
 
 
-def _apply(applier: Applier, entry: Entry) -> object:
-    while (outcome := applier.apply_entry(entry)) is None:
-        continue  # a transaction in slices
-    return outcome[1]
+@dataclass(frozen=True, slots=True)
+class V2State:
+    """A v2 store, and the entry up to which it is exact."""
+
+    store: V2Store
+    index: int
+    voter_count: int
+
+
+def replay_v2(
+    snapshot: Snapshot,
+    entries: Iterable[Entry],
+    scratch: Path,
+    *,
+    member_ids: Collection[int] = (),
+    past_gaps: bool = False,
+) -> V2State:
+    """Return the v2 store after the entries that follow `snapshot`; without `past_gaps` it ends at the first gap.
+
+    `member_ids`: all that the cluster is known to have accepted. An empty database is made in `scratch`.
+    """
+    v2store = V2Store()
+    if not snapshot.is_empty():
+        v2store.recovery(snapshot.data)
+    index = snapshot.index
+    with closing(Backend.open(scratch)) as backend:
+        backend.end_entry(_LAST_INDEX, 0)  # so the applier skips the requests for the database
+        replay = Replay(backend, v2store)
+        replay.membership.accepted_ids = member_ids
+        for entry in entries:
+            is_next = entry.index == index + 1
+            if not is_next and not past_gaps:
+                break
+            try:
+                replay.apply(entry)
+            except InvariantError:
+                continue
+            index += is_next
+    return V2State(v2store, index, sum(not member.is_learner for member in replay.membership.get_members()))

@@ -13,7 +13,7 @@ from etcdkit.storage.snap.snapshotter import BrokenSnapshot, decode_snapshot_fil
 def find_snapshot(data_dir: DataDir, recorded: Collection[tuple[int, int]] | None) -> Snapshot:
     """Return the newest readable snapshot that the log records as (term, index); an empty one if there is none.
 
-    `recorded` None accepts all: the log is lost.
+    `recorded` None accepts all: the log may be damaged.
     """
     if not data_dir.snap.is_dir():
         return Snapshot()
@@ -30,3 +30,9 @@ def find_snapshot(data_dir: DataDir, recorded: Collection[tuple[int, int]] | Non
         if (snapshot.term, snapshot.index) == name:
             return snapshot
     return Snapshot()
+
+
+def list_snapshot_indexes(data_dir: DataDir) -> list[int]:
+    """Return the indexes of all snapshot files, readable or not."""
+    names = [parse_snap_name(path.name) for path in data_dir.snap.glob("*.snap")]
+    return [name[1] for name in names if name is not None]

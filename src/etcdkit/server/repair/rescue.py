@@ -1,12 +1,16 @@
-"""Brings together all that is left of a stopped member: its database and the entries of its log.
+"""Brings together all that is left of a stopped member: its database, its v2 store and the entries of its log.
 
     database whole                      it, and the entries after it
     database damaged or lost            an older whole state of it, and the entries after that, if none is missing
-    neither                             what the pages still hold, then what the log still has of the lost keys, then
-                                        the entries after it
+    neither                             what the pages still hold, what the log proves of the lost records, and the
+                                        entries after it
+    v2 store                            the newest snapshot, and the entries after it
 
-The directory is only read. What had to be built is in a scratch directory, which is removed at the end. `missing` names
-what could not be brought back; without it, everything that the member had acknowledged is there.
+The log also has the requests that were refused. Only the state before an entry tells what it did, so the replay ends at
+the first entry for which that state is not known.
+
+The directory is only read. What had to be built is in a scratch directory, which is removed at the end. If `missing`
+and `uncertain` are empty, the result is everything that the member had acknowledged.
 """
 
 from __future__ import annotations
@@ -14,23 +18,32 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import pairwise
 from pathlib import Path
+from typing import Final
 
-from etcdkit.base.invariant import StorageError
-from etcdkit.pb.raft_values import ENTRY_NORMAL
+from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.database_state import DatabaseState, find_states
+from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
-from etcdkit.server.repair.log_replay import changes_keys, replay, replay_v2
-from etcdkit.server.repair.log_snapshot import find_snapshot
-from etcdkit.server.repair.lost_writes import restore_lost_writes
+from etcdkit.server.repair.log_replay import Replay, changes_database, replay_v2
+from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
+from etcdkit.server.repair.lost_records import refill
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
+
+# What decides whether a request is refused, apart from the keys; and the index at which the replay begins.
+_GUARDS: Final = (buckets.ALARM, buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS, buckets.LEASE, buckets.META)
+# A database of binary values may have thousands of suspects.
+_SUSPECTS_NAMED_MAX: Final = 20
 
 
 @dataclass(slots=True)
@@ -41,142 +54,269 @@ class Rescued:
     v2store: V2Store
     notes: list[str] = field(default_factory=list)  # what it was made of
     missing: list[str] = field(default_factory=list)
+    uncertain: list[str] = field(default_factory=list)
+    has_unapplied: bool = False  # `apply_uncertain` would apply more entries
 
 
 @contextmanager
-def rescue(data_dir: DataDir, scratch: Path) -> Iterator[Rescued]:
-    """Yield the member's state. `scratch` must not exist. Raise StorageError if a member uses the directory."""
+def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -> Iterator[Rescued]:
+    """Yield the member's state. `scratch` must not exist. Raise StorageError if a member uses the directory.
+
+    `apply_uncertain`: also apply the entries whose result is not known.
+    """
     with ExitStack() as stack:
         stack.enter_context(data_dir.lock())
-        stack.callback(shutil.rmtree, scratch, ignore_errors=True)
         log = read_remains(os.fspath(data_dir.wal))
         states: list[DatabaseState] = []
         for state in find_states(data_dir):
             states.append(state)
-            if state.is_openable:
+            if state.is_openable and state.index and not state.suspects:
                 break
         if not states and not log.entries:
             raise StorageError(f"{data_dir.path} is not the data directory of a member: it has neither keys nor a log")
-        work = _Work(data_dir, log, states)
-        database = work.open_database(scratch)
+        stack.callback(shutil.rmtree, scratch, ignore_errors=True)
+        scratch.mkdir(mode=0o700, exist_ok=True)
+        work = _Work(data_dir, log, states, scratch, apply_uncertain)
+        database = work.open_database()
         stack.callback(database.close)
-        yield Rescued(database, work.read_v2(), work.notes, work.missing)
+        v2store = work.read_v2(database)
+        yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied)
 
 
 class _Work:
     """One rescue."""
 
-    def __init__(self, data_dir: DataDir, log: LogRemains, states: list[DatabaseState]) -> None:
-        self.notes: list[str] = []
+    def __init__(
+        self, data_dir: DataDir, log: LogRemains, states: list[DatabaseState], scratch: Path, apply_uncertain: bool
+    ) -> None:
+        self.notes = [f"damaged log: {fault}" for fault in log.faults]
         self.missing: list[str] = []
+        self.uncertain: list[str] = []
+        self.has_unapplied = False
         self._data_dir = data_dir
         self._log = log
         self._states = states
-        self.notes += [f"damaged log: {fault}" for fault in log.faults]
+        self._scratch = scratch
+        self._apply_uncertain = apply_uncertain
+        self._snapshot_indexes = {*list_snapshot_indexes(data_dir), *(index for _, index in log.snapshots)}
+        self._log_end = log.entries[-1].index if log.entries else 0
+        # The last entry that is known to be committed, and the last one that is known to have existed.
+        self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
+        self._end = max(self._committed, self._log_end)
+        self._base = self._choose()
 
-    def read_v2(self) -> V2Store:
-        """Return the v2 store: the newest snapshot, and the entries after it."""
-        store = V2Store()
-        snapshot = find_snapshot(self._data_dir, self._log.snapshots if self._log.entries else None)
-        if not snapshot.is_empty():
-            store.recovery(snapshot.data)
-        replay_v2(self._log.entries_after(snapshot.index), store)
-        return store
+    # -- the database
 
-    def open_database(self, scratch: Path) -> StoreReader | BoltReader:
+    def open_database(self) -> StoreReader | BoltReader:
         """Return the database: that of the member if it has everything, else one that is built."""
-        base = self._choose()
-        entries = self._log.entries_after(base.index)
-        if base.is_openable and not any(map(changes_keys, entries)) and (entries or not base.unfinished):
+        base = self._base
+        later = self._log.entries_after(base.index)
+        is_current = base.is_openable and base is self._states[0] and (later or not base.unfinished)
+        database: StoreReader | BoltReader | None = None
+        if is_current and not any(map(changes_database, later)):
             try:
-                reader = self._data_dir.open_database()
+                database = self._data_dir.open_database()
             except StorageError as error:  # what surrounds the file is damaged
                 self.notes.append(str(error))
             else:
                 self.notes.append(f"the database is whole, up to raft index {base.index}")
-                self._name_missing_entries(base)
-                return reader
-        backend = Backend.open(scratch)
-        try:
-            self._build(base, backend)
-        finally:
-            backend.close()
-        return StoreReader(scratch / "store")
+                self._name_lost_entries(base.index)
+        if database is None:
+            with closing(Backend.open(self._scratch)) as backend:
+                self._build(backend)
+            database = StoreReader(self._scratch / "store")
+        self._name_end()
+        self._name_suspects()
+        return database
 
     def _choose(self) -> DatabaseState:
         """Return the state to begin with."""
         states = [*self._states]
-        if self._begins_with_nothing():
+        if self._is_from_nothing:
             states.append(DatabaseState(name="the beginning of the log", read=lambda take: None))
         newest = max((state.index for state in states), default=0)
-        # Every entry makes one revision at most.
         revision = max((state.revision for state in states), default=0)
         complete = [
             state
             for state in states
-            if state.is_whole
-            and self._log.reaches_from(state.index) >= newest
-            and state.revision + len(self._log.entries_after(state.index)) + 1 >= revision
+            if state.is_whole and self._log.reaches_from(state.index) >= newest and self._promise(state) >= revision
         ]
         if complete:
-            return max(complete, key=lambda state: state.index)
-        return max(states, key=lambda state: state.revision, default=DatabaseState(name="", read=lambda take: None))
+            return max(complete, key=lambda each: (self._log.reaches_from(each.index), not each.suspects, each.index))
+        return max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
 
-    def _begins_with_nothing(self) -> bool:
-        """Return whether the log has everything since the member's first start.
+    def _promise(self, state: DatabaseState) -> int:
+        """Return how many revisions a state and the entries after it give at most."""
+        count = max(1, state.revision) - (state.missing_records or 0)
+        return count if state.lacks(*_GUARDS) else count + sum(map(changes_database, self._log.run_after(state.index)))
 
-        A restored member has a database before its first entry. Its log records a snapshot after the entries that name
-        the members.
+    @cached_property
+    def _is_from_nothing(self) -> bool:
+        """Whether the log begins with the member's first start, on an empty database.
+
+        A restored member has a database before its first entry, and a snapshot after the entries that name the members.
         """
         entries = self._log.entries
         if not entries or entries[0].index != 1:
             return False
         first_request = next((entry.index for entry in entries if entry.type == ENTRY_NORMAL), entries[-1].index + 1)
-        return not any(0 < index < first_request for _, index in self._log.snapshots)
+        return not any(0 < index < first_request for index in self._snapshot_indexes)
 
-    def _build(self, base: DatabaseState, backend: Backend) -> None:
+    @cached_property
+    def _alignment(self) -> LogAlignment:
+        return LogAlignment(self._verified(0), self._base, is_from_nothing=self._is_from_nothing)
+
+    def _verified(self, after: int) -> list[Entry]:
+        return [entry for entry in self._log.entries_after(after) if entry.index not in self._log.unverified]
+
+    def _build(self, backend: Backend) -> None:
+        base = self._base
         base.copy_to(backend)
-        self.notes.append(f"keys from {base.name or 'the log alone'}, up to raft index {base.index}")
-        if not base.is_whole:
-            self._fill_gaps(base, backend)
-        self._name_missing_entries(base)
+        self.notes.append(f"keys from {base.name}, up to raft index {base.index or base.older_index}")
+        are_keys_whole = self._fill_gaps(backend)
         if base.unfinished and not self._log.entries_after(base.index):
             for item in base.unfinished:
                 backend.put(*item)
             backend.end_batch()
             self.notes.append(f"{len(base.unfinished)} records of a commit that a crash interrupted")
-        result = replay(self._log.entries_after(base.index), backend, is_complete=not self.missing)
-        if result.applied:
-            self.notes.append(
-                f"{result.applied} later requests from the log, up to raft index {self._log.entries[-1].index}"
+        replay = Replay(backend)
+        start = backend.consistent_index
+        is_start_known = not base.lacks(*_GUARDS) and (base.index > 0 or base.revision == 0)
+        if not base.index and not self._is_from_nothing:
+            is_start_known = False
+            if self._log.reaches_from(0):
+                self.missing.append("the keys with which this member was restored")
+        index = self._replay(replay, are_keys_whole) if is_start_known else start
+        if index > start:
+            self.notes.append(f"later requests from the log, up to raft index {index}")
+        self._name_lost_entries(index)
+        self._handle_rest(replay, index)
+        backend.flush()
+        self.notes.append(f"the result is at revision {replay.store.current_revision}")
+
+    def _fill_gaps(self, backend: Backend) -> bool:
+        """Make lost records again, or name them. Return whether all are there."""
+        base = self._base
+        gaps = sorted(base.key_gaps, key=lambda gap: gap.after or b"")
+        total = 0
+        while gaps and self._log.entries and not base.lacks(buckets.META):
+            count = refill(backend, gaps[0], self._log, self._alignment, self._scratch / "past")
+            if count is None:
+                break
+            total += count
+            del gaps[0]
+        if total:
+            self.notes.append(f"{total} records were lost in the database, and were made again from the log")
+        lost = "an unknown number of" if base.missing_records is None else max(0, base.missing_records - total)
+        effect = "such a key may be absent, have an older value, or be there although it was deleted"
+        self.missing += [f"{gap} ({lost} records in all): {effect}" for gap in gaps]
+        self.missing += [str(gap) for gap in base.gaps if gap.bucket != buckets.KEY]
+        return not gaps
+
+    def _replay(self, replay: Replay, are_keys_whole: bool) -> int:
+        """Apply entries as long as their result is certain; return the index of the last one."""
+        are_keys_exact = are_keys_whole and not self._suspects
+        for entry in self._log.run_after(self._base.index):
+            try:
+                if not are_keys_exact and replay.depends_on_keys(entry):
+                    break
+                replay.apply_v3(entry)
+            except InvariantError as error:
+                self.missing.append(f"entry {entry.index} of the log, which cannot be applied: {error}")
+                break
+        return replay.backend.consistent_index
+
+    def _handle_rest(self, replay: Replay, index: int) -> None:
+        """Name the entries after `index`, whose result is not known; apply them if that is wanted."""
+        rest = self._log.entries_after(index)
+        if not any(map(changes_database, rest)):
+            return
+        entries = _name_entries(rest[0].index, rest[-1].index)
+        if not self._apply_uncertain:
+            self.has_unapplied = True
+            self.missing.append(f"{entries}: readable, but not applied, because the result depends on what is lost")
+            return
+        self.uncertain.append(f"{entries}: applied, perhaps with another result than the clients got")
+        without_lease = sum(map(replay.apply_after_gap, rest))
+        if without_lease:
+            self.missing.append(f"the leases of {without_lease} keys, which stay without one")
+
+    # -- the v2 store
+
+    def read_v2(self, database: StoreReader | BoltReader) -> V2Store:
+        """Return the v2 store: the newest snapshot, and the entries after it."""
+        # Also one that the log does not record: a snapshot has committed entries only, and the record may be lost.
+        snapshot = find_snapshot(self._data_dir, None)
+        entries = self._verified(snapshot.index)
+        for first, last in self._find_holes(snapshot.index):
+            if last > self._base.index or not self._alignment.are_v3_writes(first, last):
+                break
+            entries += [Entry(0, index) for index in range(first, last + 1)]
+        entries.sort(key=lambda entry: entry.index)
+        members, removed = (_read_ids(database, bucket) for bucket in (buckets.MEMBERS, buckets.MEMBERS_REMOVED))
+        v2 = replay_v2(
+            snapshot, entries, self._scratch / "v2", member_ids=members | removed, past_gaps=self._apply_uncertain
+        )
+        if v2.index < self._end:
+            self.missing.append(f"writes of the v2 API after raft index {v2.index}, if there were any")
+            if any(entry.data and not changes_database(entry) for entry in entries if entry.index > v2.index):
+                self.has_unapplied = not self._apply_uncertain
+                if self._apply_uncertain:
+                    self.uncertain.append(f"requests of the v2 API after raft index {v2.index}: applied where readable")
+        self._name_uncommitted(max(len(members), v2.voter_count))
+        return v2.store
+
+    # -- the report
+
+    def _find_holes(self, after: int) -> list[tuple[int, int]]:
+        """Return first and last index of each run of entries after `after` that the log does not have."""
+        indexes = [after, *(entry.index for entry in self._verified(after)), self._end + 1]
+        return [(before + 1, behind - 1) for before, behind in pairwise(indexes) if behind > before + 1]
+
+    def _name_lost_entries(self, after: int) -> None:
+        self.missing += [_name_entries(first, last) for first, last in self._find_holes(after)]
+
+    def _name_end(self) -> None:
+        """Say if entries may have followed the last known one."""
+        log, after = self._log, f"what was written after raft index {self._end}, if anything"
+        is_store_ahead = bool(self._base.unfinished) and self._log_end <= self._base.index
+        is_at_snapshot = self._committed in {index for _, index in log.snapshots}
+        if log.is_end_damaged or is_store_ahead or (self._log_end < self._committed and not is_at_snapshot):
+            self.missing.append(f"{after}: the log is damaged or lost")
+        elif not log.entries and not log.snapshots:
+            self.missing.append(f"{after}: the log is lost")
+        elif log.is_end_abrupt:
+            self.uncertain.append(
+                f"{after}: the log ends abruptly. If a crash or a full disk did that, nothing acknowledged is lost"
             )
-        self.missing += [f"entry {index} of the log, which cannot be read" for index in result.unreadable]
-        if result.without_lease:
-            self.missing.append(f"the leases of {result.without_lease} keys, which stay without one")
 
-    def _fill_gaps(self, base: DatabaseState, backend: Backend) -> None:
-        count = "an unknown number of" if base.missing_records is None else f"{base.missing_records}"
-        changed = restore_lost_writes([e for e in self._log.entries if e.index <= base.index], backend, base.gaps)
-        if changed:
-            self.notes.append(f"{changed} keys were lost in the database, and were written again from the log")
-        for gap in base.gaps:
-            if gap.bucket == buckets.KEY:
-                self.missing.append(f"{gap} ({count} records in all), unless the log had them")
-            else:
-                self.missing.append(str(gap))
+    def _name_uncommitted(self, member_count: int) -> None:
+        """A member alone commits all that it writes. In a cluster, a new leader may have replaced the last entries."""
+        known = max(0, self._log.settled, *self._snapshot_indexes, *(state.index for state in self._states))
+        requests = [entry.index for entry in self._log.entries_after(known) if entry.data]
+        if requests and member_count != 1:
+            entries = _name_entries(requests[0], requests[-1])
+            self.uncertain.append(f"{entries}: taken as committed, but the cluster may have dropped such requests")
 
-    def _name_missing_entries(self, base: DatabaseState) -> None:
-        """Name the entries between the database and the log, and those within the log."""
-        log = self._log
-        index = base.index
-        for entry in log.entries_after(index):
-            if entry.index > index + 1:
-                self.missing.append(_name_entries(index + 1, entry.index - 1))
-            index = entry.index
-        if index < log.commit:
-            self.missing.append(_name_entries(index + 1, log.commit))
-        elif log.is_end_damaged or not log.entries or log.entries[-1].index < base.index:
-            self.missing.append(f"what was written after raft index {index}, if anything: the log is damaged or lost")
+    @cached_property
+    def _suspects(self) -> list[str]:
+        """The records that may be damaged, except those that the log confirms."""
+        suspects = [each for each in self._base.suspects if not self._alignment.has_put(each.digest)]
+        return [f"the value of {str(each.key)[1:]} at revision {each.revision}" for each in suspects]
+
+    def _name_suspects(self) -> None:
+        named = self._suspects[:_SUSPECTS_NAMED_MAX]
+        if len(self._suspects) > len(named):
+            named.append(f"each of {len(self._suspects) - len(named)} more values")
+        self.uncertain += [f"{value} has zeros where a lost sector would leave them" for value in named]
+
+
+def _read_ids(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> set[int]:
+    name = buckets.NAMES[bucket]
+    if name not in database.bucket_names():
+        return set()
+    keys = [key for items in database.iterate(name) for key, _ in items]
+    return {int(key, 16) for key in keys if key and not key.strip(b"0123456789abcdef")}
 
 
 def _name_entries(first: int, last: int) -> str:

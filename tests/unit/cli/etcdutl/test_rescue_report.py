@@ -14,3 +14,5 @@ UNUSED: Any = None
 def test_texts() -> None:
     assert report_of(Rescued(UNUSED, V2Store(), ["a"], ["b", "c"])) == "found: a\nMISSING: b\nMISSING: c\n"
     assert "Nothing is missing" in report_of(Rescued(UNUSED, V2Store()))
+    assert report_of(Rescued(UNUSED, V2Store(), uncertain=["d"])) == "UNCERTAIN: d\n"
+    assert "--apply-uncertain" in report_of(Rescued(UNUSED, V2Store(), missing=["b"], has_unapplied=True))

@@ -73,3 +73,46 @@ def test_an_entry_replaces_those_of_an_older_leader(tmp_path: Path) -> None:
     wal.close()
     remains = read_remains(str(tmp_path / "wal"))
     assert [(entry.term, entry.index) for entry in remains.entries] == [(1, 1), (2, 2)]
+
+
+def flip(log: Path, *texts: bytes) -> None:
+    data = bytearray(log.read_bytes())
+    for text in texts:
+        data[data.index(text) + 3] ^= 1
+    log.write_bytes(data)
+
+
+def test_each_damaged_record_is_left_out(tmp_path: Path) -> None:
+    [log] = write_log(tmp_path / "wal")
+    flip(log, b"20" * 30, b"21" * 30, b"40" * 30)
+    remains = read_remains(str(tmp_path / "wal"))
+    assert set(range(1, COUNT + 1)) - set(indexes(remains)) == {20, 21, 40}
+    assert len(remains.faults) == 3 and not remains.unverified
+
+
+def test_entries_that_a_lost_record_may_have_replaced_are_left_out(tmp_path: Path) -> None:
+    wal = Wal.create(str(tmp_path / "wal"), b"", segment_bytes=1 << 16)
+    wal.persist(wal.encode([Entry(1, 1), Entry(1, 2, data=b"never committed")], HardState(1, 1, 1)))
+    wal.persist(wal.encode([Entry(2, 2, data=b"replacement")], HardState(2, 1, 2)))
+    wal.persist(wal.encode([Entry(2, 3)], HardState(2, 1, 3)))
+    wal.close()
+    flip(next(tmp_path.glob("wal/*.wal")), b"replacement")
+    assert indexes(read_remains(str(tmp_path / "wal"))) == [1, 3]
+
+
+def test_a_snapshot_from_a_leader_replaces_what_was_not_committed(tmp_path: Path) -> None:
+    wal = Wal.create(str(tmp_path / "wal"), b"", segment_bytes=1 << 16)
+    wal.persist(wal.encode([Entry(1, index) for index in range(1, 6)], HardState(1, 1, 2)))
+    wal.persist(wal.encode_snapshot(WalSnapshot(4, 2, ConfState([1]))))
+    wal.close()
+    assert indexes(read_remains(str(tmp_path / "wal"))) == [1, 2]
+
+
+def test_a_file_that_ends_without_unused_space_ends_abruptly(tmp_path: Path) -> None:
+    [log] = write_log(tmp_path / "wal")
+    assert not read_remains(str(tmp_path / "wal")).is_end_abrupt
+    data = log.read_bytes()
+    for size in (len(data.rstrip(b"\0")) + 7 & ~7, data.index(b"50" * 30)):
+        log.write_bytes(data[:size])
+        remains = read_remains(str(tmp_path / "wal"))
+        assert remains.is_end_abrupt and not remains.faults

@@ -1,53 +1,77 @@
-"""Entries are applied as a start would, except for those that tell of members."""
+"""Entries are applied as a member would apply them."""
 
-from __future__ import annotations
+from contextlib import closing
 
-from pathlib import Path
+import pytest
 
-from google.protobuf.message import Message
-
-from etcdkit.pb import raft_internal_pb2, rpc_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
-from etcdkit.server.repair.log_replay import changes_keys, open_store, replay, replay_v2
-from etcdkit.state.v2store import V2Store
+from etcdkit.pb import raft_internal_pb2, raft_pb2, rpc_pb2
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
+from etcdkit.server.repair.log_replay import Replay, changes_database, replay_v2
+from etcdkit.state.members import Member
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
 
 
-def entry(index: int, **request: Message) -> Entry:
-    internal = raft_internal_pb2.InternalRaftRequest(**request)  # type: ignore[arg-type]
-    return Entry(1, index, data=internal.SerializeToString())
+def entry(index, **request):
+    return Entry(1, index, data=raft_internal_pb2.InternalRaftRequest(**request).SerializeToString())
+
+
+def add_member(index, member_id, *, is_learner=False):
+    member = Member(id=member_id, peer_urls=(f"http://127.0.0.1:{member_id}",), is_learner=is_learner)
+    kind = raft_pb2.ConfChangeAddLearnerNode if is_learner else raft_pb2.ConfChangeAddNode
+    change = raft_pb2.ConfChange(type=kind, node_id=member_id, context=member.to_json().encode())
+    return Entry(1, index, ENTRY_CONF_CHANGE, change.SerializeToString())
+
+
+def v2(index, method, path, value=""):
+    return Entry(1, index, data=RequestV2(method, path, value).encode(index))
 
 
 ENTRIES = [
-    Entry(1, 1, ENTRY_CONF_CHANGE, b"\x08\x01"),
-    Entry(1, 2, data=RequestV2("PUT", "/0/members/1f/attributes", "{}").encode(7)),
-    Entry(1, 3),
+    add_member(1, 0x1F),
+    v2(2, "PUT", "/0/members/1f/attributes", "{}"),
+    v2(3, "PUT", "/0/version", "3.9.0"),
     entry(4, put=rpc_pb2.PutRequest(key=b"a", value=b"1")),
-    Entry(1, 5, data=RequestV2("PUT", "/1/key", "v").encode(8)),
+    v2(5, "POST", "/1/queue", "job"),
     Entry(1, 6, data=b"\xff"),
     entry(7, put=rpc_pb2.PutRequest(key=b"b", value=b"2", lease=9)),
+    v2(8, "PUT", "/1/late", "v"),
 ]
 
 
-def test_keys_and_v2_keys(tmp_path: Path) -> None:
-    assert [changes_keys(each) for each in ENTRIES] == [False, False, False, True, False, True, True]
-    v2store = V2Store()
-    replay_v2(ENTRIES, v2store)
-    assert v2store.find_value("/1/key") == "v"
-
-    backend = Backend.open(tmp_path)
-    result = replay(ENTRIES, backend, is_complete=True)
-    assert (result.applied, result.unreadable, result.without_lease) == (2, [6], 0)
-    store = open_store(backend)
-    assert store.index.get(b"a") and not store.index.get(b"b")
-    assert backend.consistent_index == 7
-    assert replay(ENTRIES, backend, is_complete=True).applied == 0
-    backend.close()
+def test_changes_of_members_count_in_the_v2_index(tmp_path):
+    state = replay_v2(Snapshot(), ENTRIES[:5], tmp_path)
+    assert state.store.list_children("/1/queue") == [f"/1/queue/{4:020}"]
+    assert (state.index, state.voter_count) == (5, 1)
 
 
-def test_a_put_whose_lease_is_lost_is_kept(tmp_path: Path) -> None:
-    backend = Backend.open(tmp_path)
-    assert replay(ENTRIES, backend, is_complete=False).without_lease == 1
-    assert open_store(backend).index.get(b"b")
-    backend.close()
+@pytest.mark.parametrize("entries", [ENTRIES, ENTRIES[:5] + ENTRIES[6:]], ids=["unreadable", "lost"])
+@pytest.mark.parametrize(("past_gaps", "late"), [(False, None), (True, "v")])
+def test_the_v2_store_is_exact_up_to_the_first_gap(entries, past_gaps, late, tmp_path):
+    state = replay_v2(Snapshot(), entries, tmp_path, past_gaps=past_gaps)
+    assert (state.index, state.store.find_value("/1/late")) == (5, late)
+
+
+@pytest.mark.parametrize(("member_ids", "index"), [({1, 2}, 3), ({1, 2, 3}, 4)])
+def test_a_second_learner_counts_if_the_member_allowed_it(member_ids, index, tmp_path):
+    learners = [add_member(number, number, is_learner=True) for number in (2, 3)]
+    entries = [add_member(1, 1), *learners, v2(4, "POST", "/1/queue")]
+    state = replay_v2(Snapshot(), entries, tmp_path, member_ids=member_ids)
+    assert state.store.list_children("/1/queue") == [f"/1/queue/{index:020}"]
+
+
+def test_a_put_without_its_lease_is_refused(tmp_path):
+    assert [each.index for each in ENTRIES if changes_database(each)] == [4, 6, 7]
+    with closing(Backend.open(tmp_path)) as backend:
+        replay = Replay(backend)
+        for each in ENTRIES[:5] + ENTRIES[6:]:
+            replay.apply_v3(each)
+        assert replay.store.index.get(b"a") and not replay.store.index.get(b"b")
+        assert backend.consistent_index == 8
+
+
+def test_after_a_gap_a_put_whose_lease_is_lost_is_kept(tmp_path):
+    with closing(Backend.open(tmp_path)) as backend:
+        replay = Replay(backend)
+        assert sum(map(replay.apply_after_gap, ENTRIES)) == 1
+        assert replay.store.index.get(b"b")

@@ -43,7 +43,10 @@ def test_a_lost_log_is_named(tmp_path: Path) -> None:
     shutil.rmtree(tmp_path / "data/member/wal")
     count, has_v2, _, missing = look(tmp_path / "data")
     assert (count, has_v2) == (3, False)
-    assert missing == ["what was written after raft index 3, if anything: the log is damaged or lost"]
+    assert missing == [
+        "what was written after raft index 3, if anything: the log is damaged or lost",
+        "writes of the v2 API after raft index 0, if there were any",
+    ]
 
 
 def test_refusals(tmp_path: Path) -> None:

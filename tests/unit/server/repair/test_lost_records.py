@@ -1,0 +1,124 @@
+"""A damaged store, and a log that does not reach back to its start: only what is proven comes back."""
+
+from contextlib import closing
+
+import pytest
+
+from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
+from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.repair.log_replay import Replay
+from etcdkit.server.repair.rescue import rescue
+from etcdkit.state.v2store import V2Store
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.snap import Snapshotter
+from etcdkit.storage.wal import Wal, WalSnapshot
+from tests.unit.server.repair.test_log_replay import entry, v2
+
+START = 10  # the log begins after this entry
+MIDDLE = 50
+
+
+def put(index, lease=0):
+    return entry(index, put=pb.PutRequest(key=b"key%d" % (index % 40), value=b"<%d>" % index * 100, lease=lease))
+
+
+def failed_swap(index):
+    txn = pb.TxnRequest()
+    txn.compare.add(key=b"key1", target=pb.Compare.VALUE, value=b"another")
+    txn.success.add().request_put.CopyFrom(pb.PutRequest(key=b"key1", value=b"refused"))
+    return entry(index, txn=txn)
+
+
+def write_member(data_dir, *special, unstored=()):
+    """Write 100 entries: puts, but for `special`. Return the records of the store."""
+    by_index = {index: put(index) for index in range(1, 101)} | {each.index: each for each in special}
+    entries = list(by_index.values())
+    member = data_dir / "member"
+    (member / "snap").mkdir(parents=True)
+    Snapshotter(str(member / "snap")).save(Snapshot(V2Store().dump(), START, 1, ConfState([1])))
+    with closing(Wal.create(str(member / "wal"), b"", segment_bytes=1 << 17)) as wal:
+        wal.persist(wal.encode_snapshot(WalSnapshot(START, 1, ConfState([1]))))
+        for each in [*entries[START:], *unstored]:
+            wal.persist(wal.encode([each], HardState(1, 1, each.index)))
+    with closing(Backend.open(member)) as backend:
+        replay = Replay(backend)
+        for each in entries:
+            replay.apply(each)
+    with DataDir(data_dir).open_database() as reader:
+        return records_of(reader)
+
+
+def records_of(reader):
+    return dict(item for items in reader.iterate(b"key") for item in items)
+
+
+def zero_page(data_dir, index):
+    [path] = data_dir.glob("member/store/*/data.mdb")
+    data = path.read_bytes()
+    pages = [data[at : at + 4096] for at in range(0, len(data), 4096)]
+    path.write_bytes(b"".join(bytes(4096) if b"<%d>" % index * 100 in page else page for page in pages))
+
+
+def look(data_dir, **options):
+    with rescue(DataDir(data_dir), data_dir / "scratch", **options) as rescued:
+        return records_of(rescued.database), rescued
+
+
+def test_lost_records_come_back_as_they_were(tmp_path):
+    whole = write_member(
+        tmp_path,
+        entry(1, lease_grant=pb.LeaseGrantRequest(ID=7, TTL=60)),
+        put(2, lease=7),
+        put(MIDDLE - 2, lease=7),
+        entry(MIDDLE - 1, delete_range=pb.DeleteRangeRequest(key=b"key3", range_end=b"key4")),
+        entry(MIDDLE + 1, lease_revoke=pb.LeaseRevokeRequest(ID=7)),
+        failed_swap(90),
+    )
+    zero_page(tmp_path, MIDDLE)
+    records, rescued = look(tmp_path)
+    assert records == whole and not rescued.missing
+    assert any("made again from the log" in note for note in rescued.notes)
+
+
+@pytest.mark.parametrize("refused", [failed_swap(MIDDLE + 1), put(MIDDLE + 1, lease=7)], ids=["compare", "lease"])
+def test_a_refused_request_among_the_lost_ones_leaves_the_gap(refused, tmp_path):
+    whole = write_member(tmp_path, refused)
+    zero_page(tmp_path, MIDDLE)
+    records, rescued = look(tmp_path)
+    assert records.items() < whole.items()
+    assert rescued.missing[0].startswith("keys written between revision")
+
+
+def test_after_a_gap_the_replay_ends_at_the_first_compare(tmp_path):
+    write_member(tmp_path, unstored=[put(101), failed_swap(102), put(103)])
+    zero_page(tmp_path, 3)
+
+    def values(records):
+        return {KeyValue.FromString(stored).value[:5] for stored in records.values()}
+
+    records, rescued = look(tmp_path)
+    assert values(records) & {b"<101>", b"<103>"} == {b"<101>"}
+    assert rescued.has_unapplied and rescued.missing[1].startswith("entries 102 to 103 of the log: readable")
+    records, rescued = look(tmp_path, apply_uncertain=True)
+    assert b"<103>" in values(records)
+    assert not rescued.has_unapplied and rescued.uncertain[0].startswith("entries 102 to 103 of the log: applied")
+
+
+@pytest.mark.parametrize("is_v2", [False, True])
+def test_a_lost_entry_is_named_unless_the_store_shows_that_it_was_for_v3(is_v2, tmp_path):
+    write_member(tmp_path, v2(60, "PUT", "/1/late", "v"), *[v2(MIDDLE, "PUT", "/1/x", f"<{MIDDLE}>")] * is_v2)
+    [log] = tmp_path.glob("member/wal/*.wal")
+    log.write_bytes(log.read_bytes().replace(b"<%d>" % MIDDLE, b"<..>", 1))
+    _, rescued = look(tmp_path)
+    assert rescued.missing == [f"writes of the v2 API after raft index {MIDDLE - 1}, if there were any"] * is_v2
+    assert rescued.v2store.find_value("/1/late") == (None if is_v2 else "v")
+
+
+def test_zeros_in_a_value_are_named_unless_the_log_has_them_too(tmp_path):
+    zeros = [entry(index, put=pb.PutRequest(key=b"blob%d" % index, value=bytes(600))) for index in (5, MIDDLE)]
+    write_member(tmp_path, *zeros)
+    assert look(tmp_path)[1].uncertain == [
+        "the value of 'blob5' at revision 6 has zeros where a lost sector would leave them"
+    ]
