@@ -2,7 +2,7 @@
 
     damage                             what the command gives back
     one part is damaged or lost        everything that was acknowledged
-    two parts are                      all that is left, and the names of what is missing
+    two parts are                      with --apply-uncertain all that is left, and the names of what is missing
 
 The member was killed, so the end of the log is not in its store. `shorten_log` removes the old part of the log, which a
 member that has made many snapshots does not have either.
@@ -107,11 +107,11 @@ def wait_committed(server: RunningEtcd) -> None:
             time.sleep(0.02)
 
 
-def rescue(data_dir: Path) -> tuple[Values, list[str]]:
+def rescue(data_dir: Path, *flags: str) -> tuple[Values, list[str]]:
     """Run the command; return the values in the new directory, and what is missing. The old one must not change."""
     before = {path: path.read_bytes() for path in data_dir.rglob("*") if path.is_file()}
     target = data_dir.with_name("restored")
-    command = [str(ours_binary("etcdutl")), "snapshot", "restore", str(data_dir), f"--data-dir={target}"]
+    command = [str(ours_binary("etcdutl")), "snapshot", "restore", str(data_dir), f"--data-dir={target}", *flags]
     done = subprocess.run(command, capture_output=True, text=True, env=clean_environment(), check=False)
     assert done.returncode == 0, done.stderr
     assert {path: path.read_bytes() for path in data_dir.rglob("*") if path.is_file()} == before
@@ -185,7 +185,7 @@ def test_what_is_lost_is_on_no_page_any_more_and_is_named(
     damages: Sequence[Damage], expected: str, killed: tuple[Path, Values], tmp_path: Path
 ) -> None:
     data_dir = copy(killed, tmp_path, *damages)
-    values, missing = rescue(data_dir)
+    values, missing = rescue(data_dir, "--apply-uncertain")
 
     assert any(expected in line for line in missing) if expected else not missing
     lost = {key: value for key, value in killed[1].items() if values.get(key) != value}

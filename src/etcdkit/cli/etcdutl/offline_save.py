@@ -19,12 +19,12 @@ from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.wal import files
 
 
-def save(data_dir: DataDir, target: Path) -> None:
+def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> None:
     """Write the file, or end the program with an error. The file gets its name when it is complete."""
     part = target.with_name(target.name + ".part")
     try:
         part.unlink(missing_ok=True)
-        with rescue(data_dir, target.with_name(target.name + ".rescue")) as rescued:
+        with rescue(data_dir, target.with_name(target.name + ".rescue"), apply_uncertain=apply_uncertain) as rescued:
             print_error(report_of(rescued))
             rewrite_bolt(rescued.database, part, {})
         with part.open("r+b") as file:

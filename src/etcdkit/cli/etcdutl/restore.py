@@ -55,6 +55,7 @@ class Restoration:
         self._token = flags.string("initial-cluster-token")
         self._check_hash = not flags.boolean("skip-hash-check")
         self._from_wal_dir = flags.string("from-wal-dir")
+        self._apply_uncertain = flags.boolean("apply-uncertain")
         self._bump = flags.integer("bump-revision")
         if bool(self._bump) != flags.boolean("mark-compacted"):
             raise Exit(BAD_ARGS, "--mark-compacted required if --revision-bump > 0")
@@ -113,6 +114,7 @@ class Restoration:
                 on_bump=self._log_bump,
                 on_rescued=lambda rescued: self._print_error(report_of(rescued)),
                 source_wal_dir=Path(self._from_wal_dir) if self._from_wal_dir else None,
+                apply_uncertain=self._apply_uncertain,
                 on_database=lambda: self._log(
                     "Trimming membership information from the backend...", "membership/store.go:141"
                 ),

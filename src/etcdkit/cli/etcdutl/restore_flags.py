@@ -6,7 +6,11 @@ from typing import Final
 
 from etcdkit.cli.etcdctl.flags import BOOL, STRING, UINT, CommandFlag
 
+APPLY_UNCERTAIN: Final = CommandFlag(
+    "apply-uncertain", BOOL, "false", "of a damaged data directory: also apply requests that may have been refused"
+)
 RESTORE_FLAGS: Final = (
+    APPLY_UNCERTAIN,
     CommandFlag(
         "bump-revision", UINT, "0", "raise the newest revision by this much, so that it never went down for clients"
     ),

@@ -10,7 +10,7 @@ from typing import Final
 from etcdkit.cli.completion_command import completion_command
 from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag, FlagSet
 from etcdkit.cli.etcdctl.tree import Command
-from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
+from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
 from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR
 
@@ -27,7 +27,7 @@ SNAPSHOT: Final = Command(
             "save",
             "<filename>",
             "Writes the keys of a stopped member to a file (`etcdctl snapshot save`: those of a running one)",
-            flags=(DATA_DIR, WAL_DIR),
+            flags=(APPLY_UNCERTAIN, DATA_DIR, WAL_DIR),
             module="snapshot",
             function="run_save",
         ),

@@ -70,6 +70,7 @@ def restore(
     on_member: Callable[[Member], None] = lambda member: None,
     on_rescued: Callable[[Rescued], None] = lambda rescued: None,
     source_wal_dir: Path | None = None,
+    apply_uncertain: bool = False,
 ) -> None:
     """Create the member's files. Raise ArchiveRefused, StorageError or OSError.
 
@@ -90,7 +91,8 @@ def restore(
             v2store = V2Store()
             if snapshot.is_dir():
                 scratch = data_dir / "member" / "rescue.tmp"
-                rescued = stack.enter_context(rescue(DataDir(snapshot, source_wal_dir), scratch))
+                damaged = DataDir(snapshot, source_wal_dir)
+                rescued = stack.enter_context(rescue(damaged, scratch, apply_uncertain=apply_uncertain))
                 on_rescued(rescued)
                 source, v2store = rescued.database, rescued.v2store
             else:

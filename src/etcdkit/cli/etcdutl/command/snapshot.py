@@ -23,7 +23,8 @@ def run_save(session: OfflineSession) -> None:
     from etcdkit.cli.etcdutl.offline_save import save
     from etcdkit.server.repair.data_dir import DataDir
 
-    save(DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None), Path(session.words[0]))
+    source = DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None)
+    save(source, Path(session.words[0]), apply_uncertain=session.flags.boolean("apply-uncertain"))
 
 
 def run_status(session: OfflineSession) -> None:
