@@ -83,7 +83,7 @@ class _OfflineMembership(ClusterMembership):
         """No member starts here, so the cluster may have any version."""
 
 
-class Replay:
+class OfflineApplier:
     """The state of a member on a database, as after its start."""
 
     def __init__(self, backend: Backend, v2store: V2Store | None = None) -> None:
@@ -180,7 +180,7 @@ def replay_v2(
     index = snapshot.index
     with closing(Backend.open(scratch)) as backend:
         backend.end_entry(_LAST_INDEX, 0)  # so the applier skips the requests for the database
-        replay = Replay(backend, v2store)
+        replay = OfflineApplier(backend, v2store)
         replay.membership.accepted_ids = member_ids
         for entry in entries:
             is_next = entry.index == index + 1

@@ -15,7 +15,7 @@ from typing import Final
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.repair.log_alignment import Anchor, LogAlignment, may_write
 from etcdkit.server.repair.log_remains import LogRemains
-from etcdkit.server.repair.log_replay import Replay, find_v3_request, puts_of
+from etcdkit.server.repair.log_replay import OfflineApplier, find_v3_request, puts_of
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 from etcdkit.storage.backend import Backend
@@ -75,7 +75,7 @@ def _copy_records(source: Backend, target: Backend, until: Anchor) -> None:
 
 def _replay(entries: list[Entry], past: Backend) -> int:
     """Apply the entries that may write, and return the revision. None was refused, so each lease existed."""
-    replay = Replay(past)
+    replay = OfflineApplier(past)
     for entry in entries:
         proposal = find_v3_request(entry)
         if proposal is None or not may_write(proposal):

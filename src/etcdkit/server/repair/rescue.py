@@ -31,7 +31,7 @@ from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.database_state import DatabaseState, find_states
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
-from etcdkit.server.repair.log_replay import Replay, changes_database, replay_v2
+from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.lost_records import refill
 from etcdkit.state.v2store import V2Store
@@ -179,7 +179,7 @@ class _Work:
                 backend.put(*item)
             backend.end_batch()
             self.notes.append(f"{len(base.unfinished)} records of a commit that a crash interrupted")
-        replay = Replay(backend)
+        replay = OfflineApplier(backend)
         start = backend.consistent_index
         is_start_known = not base.lacks(*_GUARDS) and (base.index > 0 or base.revision == 0)
         if not base.index and not self._is_from_nothing:
@@ -213,7 +213,7 @@ class _Work:
         self.missing += [str(gap) for gap in base.gaps if gap.bucket != buckets.KEY]
         return not gaps
 
-    def _replay(self, replay: Replay, are_keys_whole: bool) -> int:
+    def _replay(self, replay: OfflineApplier, are_keys_whole: bool) -> int:
         """Apply entries as long as their result is certain; return the index of the last one."""
         are_keys_exact = are_keys_whole and not self._suspects
         for entry in self._log.run_after(self._base.index):
@@ -226,7 +226,7 @@ class _Work:
                 break
         return replay.backend.consistent_index
 
-    def _handle_rest(self, replay: Replay, index: int) -> None:
+    def _handle_rest(self, replay: OfflineApplier, index: int) -> None:
         """Name the entries after `index`, whose result is not known; apply them if that is wanted."""
         rest = self._log.entries_after(index)
         if not any(map(changes_database, rest)):

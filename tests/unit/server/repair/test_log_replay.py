@@ -6,7 +6,7 @@ import pytest
 
 from etcdkit.pb import raft_internal_pb2, raft_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
-from etcdkit.server.repair.log_replay import Replay, changes_database, replay_v2
+from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
@@ -63,7 +63,7 @@ def test_a_second_learner_counts_if_the_member_allowed_it(member_ids, index, tmp
 def test_a_put_without_its_lease_is_refused(tmp_path):
     assert [each.index for each in ENTRIES if changes_database(each)] == [4, 6, 7]
     with closing(Backend.open(tmp_path)) as backend:
-        replay = Replay(backend)
+        replay = OfflineApplier(backend)
         for each in ENTRIES[:5] + ENTRIES[6:]:
             replay.apply_v3(each)
         assert replay.store.index.get(b"a") and not replay.store.index.get(b"b")
@@ -72,6 +72,6 @@ def test_a_put_without_its_lease_is_refused(tmp_path):
 
 def test_after_a_gap_a_put_whose_lease_is_lost_is_kept(tmp_path):
     with closing(Backend.open(tmp_path)) as backend:
-        replay = Replay(backend)
+        replay = OfflineApplier(backend)
         assert sum(map(replay.apply_after_gap, ENTRIES)) == 1
         assert replay.store.index.get(b"b")

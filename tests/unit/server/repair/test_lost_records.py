@@ -8,7 +8,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_replay import Replay
+from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
@@ -43,7 +43,7 @@ def write_member(data_dir, *special, unstored=()):
         for each in [*entries[START:], *unstored]:
             wal.persist(wal.encode([each], HardState(1, 1, each.index)))
     with closing(Backend.open(member)) as backend:
-        replay = Replay(backend)
+        replay = OfflineApplier(backend)
         for each in entries:
             replay.apply(each)
     with DataDir(data_dir).open_database() as reader:
