@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from etcdkit.base.version import VERSION
 from etcdkit.pb.raft_values import Message
 from etcdkit.sim.backend import Tables
 from etcdkit.sim.clock import ProcessLoop
@@ -82,6 +83,9 @@ class VirtualPeers:
         """Return the loop time since which a member is connected; None if it is not."""
         since = self._active_since.get(member_id)
         return None if since is None else since - EXTRA_AGE_SECONDS
+
+    def server_version(self, member_id: int) -> str | None:
+        return VERSION
 
     async def close(self) -> None:
         self._known.clear()

@@ -197,6 +197,11 @@ class PeerNetwork:
         peer = self._peers.get(member_id)
         return peer.status.since if peer is not None else None
 
+    def server_version(self, member_id: int) -> str | None:
+        """Return a peer's version, see `PeerStatus`; "" if it is no peer."""
+        peer = self._peers.get(member_id)
+        return "" if peer is None else peer.status.server_version
+
     def is_active(self, member_id: int) -> bool:
         return self.active_since(member_id) is not None
 

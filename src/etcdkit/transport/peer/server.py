@@ -138,6 +138,7 @@ class PeerServer:
             self._log("ignored streaming request; ID mismatch", request, remote_peer_id_header=meant)
             connection.answer(412, "to field mismatch")
             return None
+        peer.status.server_version = server_version(request.headers)
         connection.stream()
         return StreamRequest(connection, peer.attach(kind, connection))
 

@@ -21,6 +21,8 @@ class PeerStatus:
         self._log = logger
         self._counters = counters
         self.since: float | None = None
+        # What it said when a stream was last opened; "" if it has never answered, None before the first attempt ends.
+        self.server_version: str | None = None
 
     @property
     def is_active(self) -> bool:

@@ -82,6 +82,7 @@ class StreamReader:
         except (PeerFailure, OSError) as error:
             self._dial_failed(error, url)
         else:
+            self._status.server_version = body.headers.get("x-server-version", "")
             self._status.activate()
             self._log_info("established TCP streaming connection with remote peer")
             self._lost(await self._wait_lost(body))
@@ -126,6 +127,7 @@ class StreamReader:
     def _dial_failed(self, error: Exception, url: PeerUrl) -> None:
         # Another member may have this URL now: try the next one.
         self._picker.unreachable(url)
+        self._status.server_version = self._status.server_version or ""
         self._status.deactivate("dial", self.kind.name, error)
         if isinstance(error, RefusedAsRemoved):
             self._world.receiver.on_removed_here()
