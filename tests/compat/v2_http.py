@@ -78,6 +78,17 @@ class V2Client:
         self._connection.close()
 
 
+def ask_once(member, method, target, body=None):
+    """Send one request to a member of a cluster; return status and body."""
+    connection = http.client.HTTPConnection(member.endpoint, timeout=PATIENCE_SECONDS)
+    try:
+        connection.request(method, target, body, {"Content-Type": "application/json"} if body else {})
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    finally:
+        connection.close()
+
+
 def reply_of(
     response: http.client.HTTPResponse, body: bytes, first_raft_index: int, *, is_sorted: bool = False
 ) -> Reply:

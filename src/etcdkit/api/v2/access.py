@@ -4,7 +4,8 @@
     --client-cert-auth, no header  the user with the common name of the certificate
     neither                        the role `guest` for keys; no permission for anything else
 
-While authentication is off, every request is allowed. Users and roles of the v3 API are separate.
+While authentication is off, every request is allowed. Users and roles of the v3 API are separate. So that a
+cluster with v3 authentication is not open by default, `is_read_only` may refuse all writes.
 
 Upstream: etcdserver/api/v2http/client_auth.go.
 """
@@ -12,6 +13,7 @@ Upstream: etcdserver/api/v2http/client_auth.go.
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from typing import Final
 
 from etcdkit.api.gateway.decode import decode_base64
@@ -24,16 +26,23 @@ from etcdkit.transport.plain_http import HttpRequest
 
 _READING: Final = ("GET", "HEAD")
 _SCHEME: Final = "basic "
+READ_ONLY_TEXT: Final = (
+    "v2 writes are refused, because v3 authentication is on and does not protect the v2 API; "
+    "to allow them, start the member with --enable-v2=true"
+)
 
 
 class V2Access:
     """The authorization of one member. Every check raises EtcdError if no password can be compared at present."""
 
-    def __init__(self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool) -> None:
+    def __init__(
+        self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool, is_read_only: Callable[[], bool]
+    ) -> None:
         """`are_names_users`: the common name of a client certificate is a user name."""
         self._store = store
         self._log = log
         self._are_names_users = are_names_users
+        self.is_read_only = is_read_only
 
     @property
     def is_checked(self) -> bool:

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Final, TypeVar
 
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import V2Access
+from etcdkit.api.v2.access import READ_ONLY_TEXT, V2Access
 from etcdkit.api.v2.auth_records import Role, encode_role, encode_user, encode_user_with_roles, read_role, read_user
 from etcdkit.api.v2.auth_store import AuthStoreV2
 from etcdkit.api.v2.exchange import (
@@ -31,6 +31,7 @@ from etcdkit.api.v2.exchange import (
 from etcdkit.api.v2.form import FormError, parse_form
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
+from etcdkit.server.membership.newer_members import V2Unsupported
 from etcdkit.state.v2store import V2Error
 from etcdkit.transport.plain_http import HttpRequest
 
@@ -63,9 +64,13 @@ class AuthHandler:
         try:
             if not (kind == "enable" and request.method == "GET") and not await self._access.is_root(request):
                 return message_response(401, UNAUTHORIZED_TEXT)
+            if request.method != "GET" and self._access.is_read_only():
+                return message_response(401, READ_ONLY_TEXT)
             response = await self._answer(kind, name, request)
         except Refusal as refusal:
             response = refusal.response
+        except V2Unsupported as error:
+            response = message_response(500, error.text)
         except (EtcdError, V2Error, FormError):  # the v2 API gives no details
             response = message_response(500, "Internal Server Error")
         response.fields += self._cluster_field

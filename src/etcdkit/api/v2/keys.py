@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.api.v2.access import V2Access
+from etcdkit.api.v2.access import READ_ONLY_TEXT, V2Access
 from etcdkit.api.v2.exchange import JSON_FIELD, UNAUTHORIZED_TEXT, HttpResponse, method_refusal
 from etcdkit.api.v2.key_request import PREFIX, parse_key_request
 from etcdkit.base.errors import EtcdError, unexpected
@@ -140,6 +140,8 @@ class KeysHandler:
             if request.is_wait:
                 return self._wait(request)
             return self.show(self._keys.get(request.path, recursive=request.is_recursive))
+        if request.method != "QGET" and self._access.is_read_only():
+            return self.refuse(V2Error(codes.UNAUTHORIZED, READ_ONLY_TEXT, 0))
         proposed = Proposed(self, hides_nodes)
         self._keys.propose(request, proposed.finish)
         return proposed

@@ -10,7 +10,6 @@ publish             this member's name and client URLs
 from __future__ import annotations
 
 import asyncio
-from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import RequestIdGenerator, format_id
@@ -26,12 +25,11 @@ from etcdkit.server.membership.leader_transfer import LeaderTransfer
 from etcdkit.server.membership.leader_view import LeaderAddress
 from etcdkit.server.membership.peer_requests import PeerVersions, PromotionForwarding
 from etcdkit.server.membership.peers import Peers
+from etcdkit.server.membership.publisher import MembershipPublisher, attributes_path
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.requests.service import Service
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
-
-MEMBERS_PATH: Final = "/0/members"
 
 
 class ClusterAdministration:
@@ -54,6 +52,7 @@ class ClusterAdministration:
         loop, log, fetch = environment.loop, environment.log, environment.fetch
         timeout_seconds = settings.request_timeout_seconds
         self._service = service
+        self._publisher = MembershipPublisher(service, peers.newer)
         self._membership = membership
         self._member_id = member_id
         self._log = log
@@ -90,7 +89,7 @@ class ClusterAdministration:
         self.versions = VersionMonitor(
             raft=raft,
             membership=self._membership,
-            publisher=self._service,
+            publisher=self._publisher,
             ask_versions=PeerVersions(fetch, timeout_seconds=timeout_seconds),
             member_id=self._member_id,
             log=log,
@@ -123,12 +122,11 @@ class ClusterAdministration:
         """Publish this member's name and client URLs through raft; retry until it succeeds."""
         # Not from the membership: a member that has just joined knows the leader before it applies its own addition.
         attributes = Member(id=self._member_id, peer_urls=(), name=name, client_urls=client_urls)
-        path = f"{MEMBERS_PATH}/{format_id(self._member_id)}/attributes"
         while True:
             await self._has_leader.wait()
             await self.versions.look()
             try:
-                await self._service.propose_v2_put(path, attributes.attributes_json())
+                await self._publisher.publish_attributes(attributes)
             except EtcdError as error:
                 log_warn(self._log, "failed to publish local member to cluster through raft", error=error.text)
                 continue
@@ -137,7 +135,7 @@ class ClusterAdministration:
                 "published local member to cluster through raft",
                 local_member_id=format_id(self._member_id),
                 local_member_attributes=f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}",
-                request_path=path,
+                request_path=attributes_path(self._member_id),
                 cluster_id=format_id(self._membership.cluster_id),
             )
             return

@@ -21,7 +21,6 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.version import VERSION
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.state.members import ClusterMembership, Member
-from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import CLUSTER_VERSION_MIN, MinorVersion, is_valid_change, parse_version
 
 # Upstream's monitorVersionInterval.
@@ -32,9 +31,9 @@ AskVersions = Callable[[Sequence[Member]], Awaitable[Mapping[int, str | None]]]
 
 
 class Publisher(Protocol):
-    """The service: proposes v2 requests. Raise EtcdError."""
+    """Proposes the cluster version. Raise EtcdError."""
 
-    def propose_v2_put(self, path: str, value: str) -> Awaitable[object]: ...
+    def publish_version(self, version: str) -> Awaitable[object]: ...
 
 
 class VersionMonitor:
@@ -101,7 +100,7 @@ class VersionMonitor:
         else:
             log_info(self._log, "setting up initial cluster version using v2 API", cluster_version=shown)
         try:
-            await self._publisher.propose_v2_put(VERSION_PATH, version)
+            await self._publisher.publish_version(version)
         except Stopped as error:
             log_warn(self._log, "aborting cluster version update; server is stopped", error=error.text)
         except EtcdError as error:

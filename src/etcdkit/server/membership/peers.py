@@ -15,6 +15,7 @@ from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.membership.newer_members import NewerMembers
 from etcdkit.server.membership.removals import Removals
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.transport.peer import PeerNetwork, Receiver
@@ -43,6 +44,7 @@ class Peers:
         self._log = log
         self._known: dict[int, Sequence[str]] = {}
         self.network = connect(self)
+        self.newer = NewerMembers(membership, self.network.server_version)
 
     def start(self, remotes: Sequence[Member]) -> None:
         """Add the members to the transport, and `remotes`: members that our log does not contain yet."""

@@ -5,6 +5,8 @@
     events      ->  clients that wait are woken after the turn that applied the events; then these are durable
     SYNC        ->  proposed by the leader every 500 ms if any key can expire: all members remove the expired keys
 
+Nothing is proposed while a member of etcd 3.6 or later is known: see membership.newer_members.
+
 The space quota does not cover the v2 store, which is in memory, and completely in every `.snap`. So it has its own
 limit: above it, each member refuses writes of its own clients.
 
@@ -14,13 +16,16 @@ Upstream: server/etcdserver/v2_server.go, server.go (sync).
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
 from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import NoSpace, RequestTooLarge, Stopped
 from etcdkit.base.isolation import report_failure
+from etcdkit.base.log import log_warn
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
 from etcdkit.server.requests.service import Service, settle
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
@@ -47,6 +52,8 @@ class V2Keys:
         v2store: V2Store,
         wall_ns: Callable[[], int],
         may_update_directories: Callable[[], bool],
+        newer: NewerMembers,
+        log: logging.Logger,
         tree_bytes_max: int = TREE_BYTES_MAX,
     ) -> None:
         self._loop = loop
@@ -55,6 +62,9 @@ class V2Keys:
         self._v2store = v2store
         self.wall_ns = wall_ns
         self.may_update_directories = may_update_directories
+        self._newer = newer
+        self._log = log
+        self._is_expiry_stopped = False
         self._tree_bytes_max = tree_bytes_max
         self._results: list[tuple[Callable[[Result], None], Result]] = []  # for clients, to deliver in the next turn
 
@@ -92,7 +102,20 @@ class V2Keys:
             raise NoSpace
         if request.prev_exist and not request.value and self.may_update_directories():
             request.time_ns = self.wall_ns()
-        self._service.propose_v2(request, partial(self._respond_later, respond))
+        self._propose_if_safe(request, partial(self._respond_later, respond), ASK_SECONDS_MAX)
+
+    def _propose_if_safe(self, request: RequestV2, on_result: Callable[[Result], None], seconds: float) -> None:
+        """Propose a request that stops no member. Wait up to `seconds` for the versions of the members."""
+        if seconds > 0 and self._newer.is_asking:
+            left = seconds - ASK_POLL_SECONDS
+            self._loop.call_later(ASK_POLL_SECONDS, self._propose_if_safe, request, on_result, left)
+            return
+        try:
+            self._newer.check_v2()
+        except V2Unsupported as error:
+            on_result(error)
+        else:
+            self._service.propose_v2(request, on_result)
 
     async def call(self, request: RequestV2) -> Answer:
         """Propose a request and return its V2Answer. Raise EtcdError."""
@@ -124,7 +147,16 @@ class V2Keys:
 
     def propose_sync(self) -> None:
         """Let all members remove expired keys, if this one leads. Called every SYNC_SECONDS."""
-        if self._raft.is_leader and self._v2store.has_ttl_keys():
+        if not self._raft.is_leader or not self._v2store.has_ttl_keys() or self._newer.is_asking:
+            return
+        try:
+            self._newer.check_v2()
+        except V2Unsupported as error:
+            if not self._is_expiry_stopped:
+                log_warn(self._log, "v2 keys do not expire", error=error.text)
+            self._is_expiry_stopped = True
+        else:
+            self._is_expiry_stopped = False
             self._service.propose_v2_sync(self.wall_ns())
 
     def _check_serving(self) -> None:

@@ -9,10 +9,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.state.v2store.store import CLUSTER_NAMESPACE, V2Store
+from etcdkit.state.v2store.store import CLUSTER_NAMESPACE, KEYS_NAMESPACE, V2Store
 
 # What remains of users and roles that were all removed: /2/users, /2/roles, /2/enabled.
 AUTH_NAMESPACE: Final = "/2"
+
+
+def has_keys(store: V2Store) -> bool:
+    """Return whether v2 clients have any key or directory, hidden ones too."""
+    keys = (store.root.children or {}).get(KEYS_NAMESPACE[1:])
+    return keys is not None and bool(keys.children)
 
 
 def has_user_content(store: V2Store) -> bool:

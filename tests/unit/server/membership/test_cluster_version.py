@@ -44,8 +44,7 @@ class Monitor:
         self.asked.append([member.id for member in members])
         return self.versions
 
-    async def propose_v2_put(self, path: str, value: str) -> None:
-        assert path == "/0/version"
+    async def publish_version(self, value: str) -> None:
         if self.failure is not None:
             raise self.failure
         self.published.append(value)

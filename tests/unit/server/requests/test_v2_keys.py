@@ -83,6 +83,8 @@ def test_at_its_size_limit_the_tree_accepts_only_deletes(tmp_path: Path) -> None
                 v2store=member.recovered.v2store,
                 wall_ns=lambda: 1,
                 may_update_directories=lambda: True,
+                newer=member.peers.newer,
+                log=member.log,
                 tree_bytes_max=member.recovered.v2store.size_bytes + 1000,
             )
             await put(keys, "/1/a", "x" * 1000)

@@ -1,0 +1,48 @@
+"""Proposes member attributes and the cluster version, in the form that all members understand.
+
+etcd 3.4 knows only v2 requests for them, etcd 3.7 only requests of their own; 3.5 and 3.6 know both.
+"""
+
+from __future__ import annotations
+
+from etcdkit.base.ids import format_id
+from etcdkit.pb import membership_pb2
+from etcdkit.server.membership.newer_members import WITHOUT_V2_ENTRIES, NewerMembers
+from etcdkit.server.requests.service import Service
+from etcdkit.state.members import Member
+from etcdkit.state.members.membership import MEMBERS_PREFIX, VERSION_PATH
+from etcdkit.state.request import proposal as kinds
+
+
+class MembershipPublisher:
+    """Implements `cluster_version.Publisher`. The methods return when the entry is applied, or raise EtcdError."""
+
+    def __init__(self, service: Service, newer: NewerMembers) -> None:
+        self._service = service
+        self._newer = newer
+
+    async def publish_attributes(self, member: Member) -> None:
+        if await self._may_use_v2():
+            await self._service.propose_v2_put(attributes_path(member.id), member.attributes_json())
+            return
+        attributes = membership_pb2.Attributes(
+            name=member.name.encode(errors="surrogateescape"),
+            client_urls=[url.encode(errors="surrogateescape") for url in member.client_urls],
+        )
+        request = membership_pb2.ClusterMemberAttrSetRequest(member_ID=member.id, member_attributes=attributes)
+        await self._service.call(kinds.CLUSTER_MEMBER_ATTR_SET, request)
+
+    async def publish_version(self, version: str) -> None:
+        if await self._may_use_v2():
+            await self._service.propose_v2_put(VERSION_PATH, version)
+            return
+        request = membership_pb2.ClusterVersionSetRequest(ver=version.encode())
+        await self._service.call(kinds.CLUSTER_VERSION_SET, request)
+
+    async def _may_use_v2(self) -> bool:
+        await self._newer.wait_asked()
+        return self._newer.find(WITHOUT_V2_ENTRIES) is None
+
+
+def attributes_path(member_id: int) -> str:
+    return f"{MEMBERS_PREFIX}/{format_id(member_id)}/attributes"
