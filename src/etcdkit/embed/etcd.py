@@ -38,6 +38,7 @@ from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.v2_api import warn_of_open_v2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
@@ -112,6 +113,7 @@ class Etcd:
         await server.publish(config.advertise_client_urls)
         if not server.recovered.is_new:
             warn_of_other_members(config, server.membership.get_members(), log)
+        warn_of_open_v2(server, config)
         await self._listeners.listen_to_clients()
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:

@@ -245,6 +245,8 @@ class Server:
             v2store=self.state.v2store,
             wall_ns=environment.wall_ns,
             may_update_directories=lambda: len(self.membership.get_members()) == 1,
+            newer=self.peers.newer,
+            log=self.log,
         )
         self.watches = WatchableStore(
             self.store,
