@@ -120,7 +120,18 @@ def _load(text: str) -> Any:
     try:
         return load_document(text)
     except ValueError as error:
-        raise ConfigError(f"error converting YAML to JSON: {error}") from None
+        raise ConfigError(f"error converting YAML to JSON: {error}", _find_invisible_cause(text)) from None
+
+
+def _find_invisible_cause(text: str) -> str:
+    """Return advice if the text has a character that looks like a space, but is none for YAML."""
+    for number, line in enumerate(text.splitlines(), 1):
+        content = line.partition("#")[0]
+        if content.strip() and content.lstrip(" ").startswith("\t"):
+            return f"line {number} is indented with a tab; YAML needs spaces"
+        if "\N{NO-BREAK SPACE}" in content:
+            return f"line {number} has a no-break space (U+00A0); YAML needs an ordinary one"
+    return ""
 
 
 def _json_kind(value: object) -> str:

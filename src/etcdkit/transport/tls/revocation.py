@@ -84,4 +84,7 @@ def _read(path: str) -> CertificateRevocationList:
     if len(content) > CRL_BYTES_MAX:
         raise ValueError(f"larger than {CRL_BYTES_MAX} bytes")
     pem = normalize_pem(content)
-    return x509.load_pem_x509_crl(pem) if pem else x509.load_der_x509_crl(content)
+    try:
+        return x509.load_pem_x509_crl(pem) if pem else x509.load_der_x509_crl(content)
+    except ValueError:
+        raise ValueError("not a complete certificate revocation list in PEM or DER") from None

@@ -147,3 +147,17 @@ def test_a_code_page_is_read_in_comments_and_not_guessed_in_values(tmp_path: Pat
 def test_a_list_is_no_file_name(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"array into Go struct field configYAML\.peer-transport-security\.cert-file"):
         read(tmp_path, "peer-transport-security: {cert-file: [a]}")
+
+
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [
+        ("socket-options:\n\treuse-port: true\n", "line 2 is indented with a tab; YAML needs spaces"),
+        ("name:\xa0m1\nmax-wals: 3\n", "line 1 has a no-break space (U+00A0); YAML needs an ordinary one"),
+        ("name: [  # a\xa0remark\n", ""),
+    ],
+)
+def test_causes_that_cannot_be_seen_are_named(tmp_path: Path, text: str, advice: str) -> None:
+    with pytest.raises(ConfigError, match="error converting YAML to JSON") as refused:
+        read(tmp_path, text)
+    assert refused.value.advice == advice

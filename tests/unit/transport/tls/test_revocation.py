@@ -43,5 +43,5 @@ def test_a_list_that_cannot_be_read_lets_nobody_in(tmp_path: Path) -> None:
     with pytest.raises(Revoked, match="no such file"):
         revoked.check([1])
     path.write_text("nonsense")
-    with pytest.raises(Revoked):
+    with pytest.raises(Revoked, match=f"^{path}: not a complete certificate revocation list"):
         revoked.check([1])
