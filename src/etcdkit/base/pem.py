@@ -1,7 +1,7 @@
 """Reads PEM as people save it, and writes it again in the strict form that OpenSSL needs.
 
     load_pem_private_key(normalize_pem(content), None)
-    with as_file(normalize_pem(content), fallback=path) as name:
+    with normalized_file(path) as name:
         context.load_verify_locations(name)
 
 As in Go, text around the blocks, empty lines and spaces are ignored, lines have any length, and a block that is cut or
@@ -14,11 +14,13 @@ import base64
 import os
 import re
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Final
 
 from etcdkit.base.text_encoding import detect_encoding
 
+# A bundle of all public CAs has about 0.3 MB.
+PEM_BYTES_MAX: Final = 16 * 1024 * 1024
 _BOUNDARY: Final = re.compile(r"-----(BEGIN|END) ([A-Z0-9 .]{1,64})-----")
 _LINE_CHARACTERS: Final = 64
 
@@ -66,6 +68,12 @@ def _format_block(label: str, body: str) -> bytes | None:
     wrapped = [digits[start : start + _LINE_CHARACTERS] for start in range(0, len(digits), _LINE_CHARACTERS)]
     head = [*headers, ""] if headers else []
     return "\n".join([f"-----BEGIN {label}-----", *head, *wrapped, f"-----END {label}-----", ""]).encode()
+
+
+def normalized_file(path: str) -> AbstractContextManager[str]:
+    """Give the path of a strict copy of a PEM file. Raise OSError."""
+    with open(path, "rb") as file:
+        return as_file(normalize_pem(file.read(PEM_BYTES_MAX)), fallback=path)
 
 
 @contextmanager

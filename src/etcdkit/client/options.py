@@ -90,12 +90,12 @@ def make_ssl_context(ca: str, cert: str, key: str, *, is_insecure: bool) -> ssl.
     """Return the TLS settings for files in PEM format. Raise OSError if one cannot be read."""
     import ssl
 
-    from etcdkit.client.tls import default_context
+    from etcdkit.client.tls import default_context, load_certificate
 
     context = default_context(ca)
     if is_insecure:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     if cert:
-        context.load_cert_chain(cert, key or None)
+        load_certificate(context, cert, key)
     return context

@@ -3,13 +3,34 @@
 from __future__ import annotations
 
 import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+
+from etcdkit.base.pem import normalized_file
 
 
 def default_context(ca: str = "") -> ssl.SSLContext:
     """Return a context that trusts the authorities in the file `ca`, or those of the system. Raise OSError."""
-    context = ssl.create_default_context(cafile=ca or None)
+    with _naming(ca), normalized_file(ca) if ca else nullcontext() as path:
+        context = ssl.create_default_context(cafile=path)
     # With each version of Python the same certificates are accepted, which are those that Go accepts. From 3.13 on,
     # key identifiers would have to be in them. Before, an intermediate authority could not be the one that is trusted.
     context.verify_flags &= ~ssl.VerifyFlags.VERIFY_X509_STRICT
     context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
     return context
+
+
+def load_certificate(context: ssl.SSLContext, cert: str, key: str) -> None:
+    """Load the client's certificate; without `key`, the key is in the same file. Raise OSError."""
+    with _naming(cert, key), normalized_file(cert) as cert_path, normalized_file(key or cert) as key_path:
+        context.load_cert_chain(cert_path, key_path)
+
+
+@contextmanager
+def _naming(*paths: str) -> Iterator[None]:
+    """Add the names of the files to an error of OpenSSL, which has none."""
+    try:
+        yield
+    except ssl.SSLError as error:
+        error.strerror = f"{error.strerror} ({', '.join(str(path) for path in paths if path)})"
+        raise

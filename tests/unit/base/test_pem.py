@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import os
+import re
+import ssl
 import textwrap
 from pathlib import Path
 
 import pytest
 
 from etcdkit.base.pem import as_file, normalize_pem, read_blocks
+from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.etcdctl.tls import client_context
+from etcdkit.client.options import make_ssl_context
+from tests.certificates import Authority
 
 DIGITS = "QUJD" * 16
 BLOCK = f"-----BEGIN CERTIFICATE-----\n{DIGITS}\nQQ==\n-----END CERTIFICATE-----\n"
@@ -63,3 +69,20 @@ def test_a_file_in_memory_or_else_the_original(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.delattr(os, "memfd_create")
     with as_file(STRICT, fallback="original") as path:
         assert path == "original"
+
+
+@pytest.mark.parametrize("program", ["etcdctl", "client"])
+def test_clients_read_such_files_and_name_those_they_cannot_use(tmp_path: Path, program: str) -> None:
+    def load(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
+        if program == "client":
+            return make_ssl_context(str(ca), str(cert), str(key), is_insecure=False)
+        return client_context(cert=str(cert), key=str(key), authority=str(ca), verify=True)
+
+    authority = Authority(tmp_path, "ca")
+    pair = authority.issue("client")
+    for path in tmp_path.iterdir():
+        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-16"))
+
+    assert len(load(authority.cert, pair.cert, pair.key).get_ca_certs()) == 1
+    with pytest.raises((Exit, ssl.SSLError), match=re.escape(f"({pair.key}, {pair.cert})")):
+        load(authority.cert, pair.key, pair.cert)

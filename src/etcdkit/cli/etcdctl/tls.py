@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 
+from etcdkit.base.pem import PEM_BYTES_MAX, normalized_file, read_blocks
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
 
 
@@ -14,6 +15,7 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
     for path, kind in ((cert, "certificate"), (key, "key")):
         if path and not _holds_pem(path):
             raise Exit(BAD_ARGS, f"tls: failed to find any PEM data in {kind} input")
+    files = authority
     try:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         # As in Go: a common name is not used as a host name, and an intermediate CA may be the trust anchor.
@@ -22,12 +24,15 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
         if not authority:
             context.load_default_certs()
         elif _holds_pem(authority):  # otherwise no server is trusted, as in etcdctl
-            context.load_verify_locations(authority)
+            with normalized_file(authority) as path:
+                context.load_verify_locations(path)
         if cert:
-            context.load_cert_chain(cert, key)
+            files = f"{cert}, {key}"
+            with normalized_file(cert) as cert_path, normalized_file(key) as key_path:
+                context.load_cert_chain(cert_path, key_path)
     except ssl.SSLError as error:
         reason = (error.reason or str(error)).lower().replace("_", " ")
-        reason = "private key does not match public key" if reason == "key values mismatch" else reason
+        reason = "private key does not match public key" if reason == "key values mismatch" else f"{reason} ({files})"
         raise Exit(BAD_ARGS, f"tls: {reason}") from None
     if not verify:
         context.check_hostname = False
@@ -38,6 +43,6 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
 def _holds_pem(path: str) -> bool:
     try:
         with open(path, "rb") as file:
-            return b"-----BEGIN " in file.read()
+            return bool(read_blocks(file.read(PEM_BYTES_MAX)))
     except OSError as error:
         raise Exit(BAD_ARGS, f"open {path}: {(error.strerror or '').lower()}") from None

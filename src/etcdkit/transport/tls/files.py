@@ -8,13 +8,9 @@ from __future__ import annotations
 import logging
 import ssl
 from dataclasses import dataclass, field
-from typing import Final
 
 from etcdkit.base.log import log_warn
-from etcdkit.base.pem import as_file, read_blocks
-
-# A bundle of all public CAs has about 0.3 MB.
-PEM_BYTES_MAX: Final = 16 * 1024 * 1024
+from etcdkit.base.pem import PEM_BYTES_MAX, as_file, read_blocks
 
 
 class TlsFilesError(Exception):
