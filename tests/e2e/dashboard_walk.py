@@ -46,21 +46,22 @@ def look_around(page: Page) -> None:
     assert page.run("document.title") == "Care · etcd", "the value has run"
 
 
+def call(page: Page, module: str, function: str, *arguments: object) -> object:
+    """Return what a function of the page returns."""
+    given = ", ".join(json.dumps(argument) for argument in arguments)
+    return page.run(f"import('/dashboard/{module}.js').then(module => module.{function}({given}))")
+
+
 def try_functions(page: Page) -> None:
     """Those of the page's functions that have more cases than a walk meets."""
-
-    def call(module: str, function: str, *arguments: object) -> object:
-        given = ", ".join(json.dumps(argument) for argument in arguments)
-        return page.run(f"import('/dashboard/{module}.js').then(module => module.{function}({given}))")
-
-    assert call("diff", "merge", "a\nb\nc", "A\nb\nc", "a\nb\nC") == {"text": "A\nb\nC", "conflicts": 0}
-    assert call("diff", "merge", "a", "b", "b") == {"text": "b", "conflicts": 0}
+    assert call(page, "diff", "merge", "a\nb\nc", "A\nb\nc", "a\nb\nC") == {"text": "A\nb\nC", "conflicts": 0}
+    assert call(page, "diff", "merge", "a", "b", "b") == {"text": "b", "conflicts": 0}
     marked = "<<<<<<< yours\nx\n=======\ny\n>>>>>>> theirs\nb"
-    assert call("diff", "merge", "a\nb", "x\nb", "y\nb") == {"text": marked, "conflicts": 1}
+    assert call(page, "diff", "merge", "a\nb", "x\nb", "y\nb") == {"text": marked, "conflicts": 1}
     binary = b64encode(b"a\0\\\xff").decode()
-    assert call("text", "showKey", binary) == "a\\x00\\x5c\\xff"
-    assert call("text", "readKey", "a\\x00\\x5c\\xff") == binary
-    assert call("text", "showSize", 1536) == "1.5 KB" and call("text", "showSeconds", 3700) == "1 h 1 min"
+    assert call(page, "text", "showKey", binary) == "a\\x00\\x5c\\xff"
+    assert call(page, "text", "readKey", "a\\x00\\x5c\\xff") == binary
+    assert call(page, "text", "showSize", 1536) == "1.5 KB" and call(page, "text", "showSeconds", 3700) == "1 h 1 min"
 
 
 def change_keys(page: Page, client: RpcClient) -> None:
@@ -165,6 +166,81 @@ def care(page: Page, browser: Browser) -> None:
     page.wait_text("It does not vote, so the quorum stays as it is.")
     page.click("Remove")
     page.wait("document.querySelectorAll('section:last-child tbody tr').length === 3")
+
+
+def log_in(page: Page, user: str, password: str) -> None:
+    page.type("input[name=username]", user)
+    page.type("input[name=password]", password)
+    page.click("Log in")
+    page.wait_text("Log out")
+
+
+def submit(page: Page, label: str, *texts: str) -> None:
+    """Fill the visible fields of the open dialog in order, and send it."""
+    page.wait("document.querySelector('dialog[open]')")
+    nodes = "[...document.querySelectorAll('dialog .field:not([hidden]) :is(input, select)')]"
+    for at, text in enumerate(texts):
+        page.run(f"{nodes}[{at}].value = {json.dumps(text)}; {nodes}[{at}].dispatchEvent(new Event('change'))")
+    page.click(label)
+
+
+def change_access(page: Page, row: str, action: str, label: str, *texts: str) -> None:
+    """Press a button in the row of a user or role (without a row: anywhere), and complete its dialog."""
+    rows = f"[...document.querySelectorAll('tr')].find(row => row.cells[0].innerText === {json.dumps(row)})"
+    buttons = f"[...({rows if row else 'document'}?.querySelectorAll('button') ?? [])]"
+    found = f"{buttons}.find(node => node.innerText.startsWith({json.dumps(action)}))"
+    page.wait(found)
+    page.run(f"window.pressed = {found}; pressed.click()")
+    submit(page, label, *texts)
+    page.wait("!pressed.isConnected")  # the tables were drawn again
+
+
+def make_accounts(page: Page) -> None:
+    """Create root, and alice, who may read /app/orders/ and write /app/orders/config."""
+    go(page, "access")
+    page.click("New user")
+    submit(page, "Create", "root", "secret", "secrte")
+    page.wait_text("The two passwords differ.")
+    page.click("Cancel")
+    change_access(page, "", "New user", "Create", "root", "secret", "secret")
+    change_access(page, "root", "Grant role", "Grant", "root")
+    change_access(page, "", "New user", "Create", "alice", "wonder", "wonder")
+    change_access(page, "", "New role", "Create", "app")
+    change_access(page, "app", "Grant permission", "Grant", "read", "prefix", "/app/orders/")
+    change_access(page, "app", "Grant permission", "Grant", "write", "key", CONFIG)
+    change_access(page, "alice", "Grant role", "Grant", "app")
+    page.wait_text("read keys that begin with /app/orders/")
+
+
+def remove_accounts(page: Page) -> None:
+    """As root, take back what `make_accounts` gave alice."""
+    go(page, "access")
+    change_access(page, "app", "×", "Revoke")
+    assert "keys that begin with" not in page.text and f"write the key {CONFIG}" in page.text
+    change_access(page, "alice", "×", "Revoke")
+    page.wait_text("none")
+    change_access(page, "app", "Delete", "Delete")
+    change_access(page, "alice", "Delete", "Delete")
+    assert "app" not in page.text and "alice" not in page.text
+
+
+def search_as_alice(page: Page, folder: Path) -> None:
+    """She finds only her keys, imports none if one is not hers, and is offered no change of users."""
+    open_key(page, "/app/", "folder")
+    page.type("input[type=search]", "config")
+    page.wait_text(CONFIG)
+    page.wait_text("1 key")
+    assert "shipping" not in page.text
+    lines = [json.dumps({"key": b64encode(key).decode(), "value": ""}) for key in (CONFIG.encode(), b"/other")]
+    (folder / "alice.jsonl").write_text("\n".join(lines))
+    page.click("Import")
+    page.choose_file("dialog input[type=file]", folder / "alice.jsonl")
+    page.click("Import")
+    page.wait_text("Line 2, key /other: Your roles do not allow this (permission denied). Nothing was written.")
+    page.click("Cancel")
+    go(page, "access")
+    page.wait_text("You see your own roles.")
+    assert page.run("document.querySelectorAll('main button').length") == 0
 
 
 def wait_file(path: Path) -> Path:

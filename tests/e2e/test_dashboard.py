@@ -52,6 +52,52 @@ def test_each_view(tmp_path: Path, browser: Browser) -> None:
         assert not page.problems
 
 
+def enable_auth(endpoint):
+    command = [str(ours_binary("etcdctl")), f"--endpoints={endpoint}", "auth", "enable"]
+    subprocess.run(command, check=True, env=clean_environment(), capture_output=True)
+
+
+def test_users_and_roles_are_made_and_used(tmp_path, browser):
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as etcd:
+        with RpcClient([etcd.endpoint]) as client:
+            fill(client)
+        page = browser.open(f"{etcd.client_url}/dashboard/")
+        walk.make_accounts(page)
+        enable_auth(etcd.endpoint)
+        walk.log_in(page, "alice", "wonder")
+        walk.search_as_alice(page, tmp_path)
+
+        # An edit outlives the login, but the next user does not get it.
+        walk.open_key(page, walk.CONFIG)
+        page.click("Edit")
+        page.type("textarea", "typed")
+        page.run("document.dispatchEvent(new CustomEvent('login-needed'))")
+        walk.log_in(page, "alice", "wonder")
+        page.wait("document.querySelector('textarea')?.value === 'typed'")
+        page.run("document.dispatchEvent(new CustomEvent('login-needed'))")
+        walk.log_in(page, "root", "secret")
+        page.wait_text('"workers": 4')
+        assert "Not saved" not in page.text
+
+        walk.go(page, "access")
+        walk.change_access(page, "root", "Password", "Change", "new", "new")
+        walk.remove_accounts(page)
+        assert not page.problems
+
+
+def test_users_and_roles_of_the_real_etcd(tmp_path, browser):
+    with start_reference_etcd(tmp_path) as etcd:
+        with RpcClient([etcd.endpoint]) as client:
+            fill(client)
+        with lent(etcd.endpoint) as address:
+            walk.make_accounts(browser.open(address))
+        enable_auth(etcd.endpoint)
+        with lent(etcd.endpoint, "--user=alice:wonder") as address:
+            walk.search_as_alice(browser.open(address), tmp_path)
+        with lent(etcd.endpoint, "--user=root:secret") as address:
+            walk.remove_accounts(browser.open(address))
+
+
 @pytest.mark.parametrize("whose", ["ours", "real"])
 def test_each_action_while_a_member_dies(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Members of ours serve the page themselves; etcd 3.5.1 gets it from etcdctl."""

@@ -95,6 +95,18 @@ async def explain_access(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     return allowed
 
 
+async def list_readable_ranges(calls: ClusterCalls, name: str) -> list[tuple[bytes, bytes]]:
+    """Return start and end of the ranges that a user's roles may read, sorted. The end ZERO_BYTE means: no end."""
+    roles = (await calls.call(method.USER_GET, rpc.AuthUserGetRequest(name=name.encode()))).roles
+    answers = await asyncio.gather(*(calls.call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)) for role in roles))
+    return sorted(
+        (permission.key, permission.range_end or permission.key + ZERO_BYTE)
+        for answer in answers
+        for permission in answer.perm
+        if permission.permType != auth_pb2.Permission.WRITE
+    )
+
+
 def _covers(permission: auth_pb2.Permission, key: bytes) -> bool:
     if not permission.range_end:
         return permission.key == key

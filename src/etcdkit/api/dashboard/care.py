@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
@@ -52,6 +53,8 @@ async def add_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     name = fields.text("name").strip()
     if not name or not urls or not all(url.startswith(_URL_BEGINNINGS) for url in urls):
         raise EtcdError("a member needs a name and a peer URL such as http://10.0.0.4:2380", INVALID_ARGUMENT)
+    if "," in name or "=" in name:
+        raise EtcdError("--initial-cluster cannot contain a name with a comma or an equals sign", INVALID_ARGUMENT)
     answer = await calls.call(
         method.CLUSTER_MEMBER_ADD, rpc.MemberAddRequest(peerURLs=urls, isLearner=fields.flag("is_learner"))
     )
@@ -67,7 +70,9 @@ async def add_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         "initial-cluster": ",".join(known),
         "initial-cluster-state": "existing",
     }
-    return {"member": f"{answer.member.ID:x}", "flags": [f"--{flag}={value}" for flag, value in flags.items()]}
+    words = [f"--{flag}={value}" for flag, value in flags.items()]
+    command = " \\\n  ".join(shlex.quote(word) for word in ("etcd", *words))
+    return {"member": f"{answer.member.ID:x}", "flags": words, "command": command}
 
 
 async def remove_member(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:

@@ -9,15 +9,14 @@ costs one small read per folder, however many keys that contains.
 
 from __future__ import annotations
 
-import asyncio
 import time
 from bisect import bisect_left
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
-from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
+from etcdkit.api.dashboard.names import NameReader
+from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -32,17 +31,6 @@ SEARCH_KEYS: Final = 500
 ANSWER_SECONDS: Final = 0.15
 
 
-async def _read_names(calls: ClusterCalls, start: bytes, end: bytes, limit: int) -> rpc.RangeResponse:
-    """Read names of keys at the newest revision: at an older one, etcd would look at all keys up to `end`."""
-    request = range_request(
-        start or ZERO_BYTE, range_end=end, limit=limit, keys_only=True, serializable=calls.is_one_member
-    )
-    answer = await calls.call(method.KV_RANGE, request)
-    # A member answers itself at once: without this, its other clients would wait for the whole listing.
-    await asyncio.sleep(0)
-    return answer
-
-
 async def list_folder(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Return the folders and keys right below `prefix`; `next` is where the next part begins, if there is one.
 
@@ -52,10 +40,11 @@ async def list_folder(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     limit = fields.number("limit", ENTRIES_DEFAULT, most=ENTRIES_MAX)
     start = fields.data("start") or prefix
     entries: list[dict[str, Any]] = []
+    names = NameReader(calls, fields.text("name"))
     size = READ_KEYS_MIN
     until = time.monotonic() + ANSWER_SECONDS
     while len(entries) < limit and (not entries or time.monotonic() < until):
-        answer = await _read_names(calls, start, prefix_end(prefix), size)
+        answer = await names.read(start, prefix_end(prefix), size)
         known = len(entries)
         start = _take(answer, prefix, delimiter, limit, entries)
         is_at_end = start == ZERO_BYTE or not answer.kvs or start > answer.kvs[-1].key and not answer.more
@@ -98,10 +87,11 @@ async def search_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     limit = fields.number("limit", ENTRIES_DEFAULT, most=ENTRIES_MAX)
     start = fields.data("start") or prefix
     entries: list[dict[str, Any]] = []
+    names = NameReader(calls, fields.text("name"))
     seen = 0
     until = time.monotonic() + ANSWER_SECONDS
     while True:
-        answer = await _read_names(calls, start, prefix_end(prefix), SEARCH_KEYS)
+        answer = await names.read(start, prefix_end(prefix), SEARCH_KEYS)
         for pair in answer.kvs:
             seen += 1
             if text in pair.key.lower():

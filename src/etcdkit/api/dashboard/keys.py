@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls
@@ -104,14 +105,32 @@ async def delete_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
 
 async def import_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     """Write up to IMPORT_KEYS_MAX keys in one transaction; without `overwrite`, only those that do not exist."""
+    writes = _plan_import(fields)
+    answer = await calls.call(method.KV_TXN, txn_request(success=writes))
+    if fields.flag("overwrite"):
+        return {"written": len(writes)}
+    return {"written": sum(rpc.TxnResponse.FromString(each.response_txn).succeeded for each in answer.responses)}
+
+
+async def check_import(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
+    """Raise what `import_keys` would raise, and write nothing.
+
+    etcd checks the size and the permissions of both branches of a transaction. One without conditions never fails.
+    """
+    await calls.call(method.KV_TXN, txn_request(failure=_plan_import(fields)))
+    if not fields.flag("overwrite"):
+        # Go's etcd 3.5.1 checks no permissions inside nested transactions, and the import must not get past the roles.
+        puts = [put_request(pair.data("key"), b"") for pair in fields.items("pairs", most=IMPORT_KEYS_MAX)]
+        await calls.call(method.KV_TXN, txn_request(failure=puts))
+    return {}
+
+
+def _plan_import(fields: Fields) -> Sequence[rpc.PutRequest | rpc.TxnRequest]:
     pairs = fields.items("pairs", most=IMPORT_KEYS_MAX)
     if fields.flag("overwrite"):
-        await calls.call(method.KV_TXN, txn_request(success=[_put(pair) for pair in pairs]))
-        return {"written": len(pairs)}
+        return [_put(pair) for pair in pairs]
     # Each key has a condition of its own, so each is a transaction inside the one that the cluster executes at once.
-    inner = [txn_request([compare("version", pair.data("key"), "=", 0)], [_put(pair)]) for pair in pairs]
-    answer = await calls.call(method.KV_TXN, txn_request(success=inner))
-    return {"written": sum(rpc.TxnResponse.FromString(each.response_txn).succeeded for each in answer.responses)}
+    return [txn_request([compare("version", pair.data("key"), "=", 0)], [_put(pair)]) for pair in pairs]
 
 
 def _put(pair: Fields) -> rpc.PutRequest:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from etcdkit.api.dashboard import access, care, folders, keys, leases, members, streams
+from etcdkit.api.dashboard import access, accounts, care, folders, keys, leases, members, streams
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 
@@ -31,6 +31,7 @@ CHANGES: Final[Mapping[str, Answering]] = {
     "save": keys.save_key,
     "delete": keys.delete_keys,
     "import": keys.import_keys,
+    "check-import": keys.check_import,  # changes no key, but goes through the log
     "revoke": leases.revoke_lease,
     "compact": care.compact,
     "defragment": care.defragment,
@@ -39,6 +40,15 @@ CHANGES: Final[Mapping[str, Answering]] = {
     "add-member": care.add_member,
     "remove-member": care.remove_member,
     "promote-member": care.promote_member,
+    "add-user": accounts.add_user,
+    "change-password": accounts.change_password,
+    "delete-user": accounts.delete_user,
+    "grant-role": accounts.grant_role,
+    "revoke-role": accounts.revoke_role,
+    "add-role": accounts.add_role,
+    "delete-role": accounts.delete_role,
+    "grant-permission": accounts.grant_permission,
+    "revoke-permission": accounts.revoke_permission,
 }
 STREAMS: Final[Mapping[str, Streaming]] = {
     "watch": streams.watch_keys,

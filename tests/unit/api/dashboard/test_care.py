@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -48,5 +49,19 @@ def test_members(tmp_path: Path) -> None:
             await care.move_leader(calls, fields(member=added["member"]))
         await care.remove_member(calls, fields(member=added["member"]))
         assert len(await list_members(calls)) == 1
+
+    with_member(tmp_path, scenario)
+
+
+def test_a_shell_reads_the_suggested_command_as_its_flags(tmp_path):
+    async def scenario(calls):
+        for name in ("a,b", "a=b"):
+            with pytest.raises(EtcdError, match="a comma or an equals sign"):
+                await care.add_member(calls, fields(name=name, peer_urls="http://127.0.0.1:9", is_learner=True))
+        name = "Ann's $HOME; `echo m` *"
+        added = await care.add_member(calls, fields(name=name, peer_urls="http://[::1]:9", is_learner=True))
+        script = 'etcd() { printf "%s\\n" "$@"; }\n' + added["command"]
+        printed = subprocess.run(["sh", "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True)
+        assert printed.stdout.splitlines() == added["flags"] and f"--name={name}" in added["flags"]
 
     with_member(tmp_path, scenario)

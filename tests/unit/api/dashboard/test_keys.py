@@ -3,8 +3,12 @@ from __future__ import annotations
 from base64 import b64decode
 from pathlib import Path
 
+import pytest
+
 from etcdkit.api.dashboard import keys
+from etcdkit.api.dashboard.fields import encode
 from etcdkit.api.dashboard.member_calls import MemberCalls
+from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.unit.api.dashboard.one_member import fields, with_member
@@ -63,3 +67,17 @@ def test_counting_deleting_and_importing(tmp_path: Path) -> None:
         assert await keys.count_keys(calls, fields(prefix=b"")) == {"count": 1}
 
     with_member(tmp_path, scenario, b"/a/1", b"/a/2", b"/b")
+
+
+@pytest.mark.parametrize("overwrite", [False, True])
+def test_checking_an_import_refuses_the_same_and_writes_nothing(tmp_path, overwrite):
+    async def scenario(calls):
+        good = {"key": encode(b"/new"), "value": encode(b"1")}
+        large = {"key": encode(b"/large"), "value": encode(bytes(1_600_000))}
+        before = await keys.read_key(calls, fields(key=b"/new"))
+        await keys.check_import(calls, fields(pairs=[good], overwrite=overwrite))
+        with pytest.raises(EtcdError, match="request is too large"):
+            await keys.check_import(calls, fields(pairs=[good, large], overwrite=overwrite))
+        assert await keys.read_key(calls, fields(key=b"/new")) == before
+
+    with_member(tmp_path, scenario)

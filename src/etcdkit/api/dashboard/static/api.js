@@ -1,6 +1,8 @@
 // Sends the page's requests. The user's token is only in this module's memory: it ends with the tab.
 
 const SECRET = "etcd-dashboard-secret";
+// As in app.py. The server stops reading a longer request, which a browser may report as a lost connection.
+const BODY_BYTES_MAX = 4 * 1024 * 1024;
 
 // Errors of etcd that leave open what to do.
 const EXPLANATIONS = {
@@ -10,6 +12,8 @@ const EXPLANATIONS = {
 };
 
 let token = "";
+// Settles when the page has logged in again after a change of its own password.
+let renewal = null;
 export const session = { user: "", may_change: false, has_login: true, has_auth: false, server: "", version: "" };
 
 // `etcdctl dashboard` prints a URL with a secret. It leaves the address line at once, and stays with this tab.
@@ -33,10 +37,13 @@ export class Refused extends Error {
 
 async function send(name, fields, signal) {
   const headers = { "X-Etcd-Dashboard": secret };
+  const sent = { token, user: session.user };
   if (token) headers["X-Etcd-Token"] = token;
+  const body = new Blob([JSON.stringify(fields)]);
+  if (body.size > BODY_BYTES_MAX) throw new Refused("The request is too large for the dashboard.", 413);
   let response;
   try {
-    response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(fields), signal });
+    response = await fetch(`api/${name}`, { method: "POST", headers, body, signal });
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Refused("The server of this page does not answer.", 0);
@@ -49,7 +56,12 @@ async function send(name, fields, signal) {
   } catch {
     // A refusal of the guard is plain text.
   }
-  if (response.status === 401) document.dispatchEvent(new CustomEvent("login-needed"));
+  if (response.status === 401) {
+    if (name !== "change-password" && name !== "login") await renewal;
+    // The refusal of a token that has been replaced meanwhile says nothing about the new one.
+    if (!token || token === sent.token) document.dispatchEvent(new CustomEvent("login-needed"));
+    else if (session.user === sent.user) return send(name, fields, signal);
+  }
   reason = reason.replace(/^(etcdserver|auth): /, "");
   throw new Refused(EXPLANATIONS[reason] ?? reason, response.status);
 }
@@ -95,6 +107,14 @@ export async function logIn(name, password) {
   token = "";
   token = (await ask("login", { name, password })).token;
   session.user = name;
+}
+
+// A new password ends all logins of the user. If it is the page's user, the page logs in again.
+export async function setPassword(name, password) {
+  const change = ask("change-password", { name, password });
+  if (name === session.user && session.has_login) renewal = change.then(() => logIn(name, password)).catch(() => {});
+  await change;
+  await renewal;
 }
 
 export function logOut() {

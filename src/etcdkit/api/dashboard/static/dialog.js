@@ -16,10 +16,14 @@ export function confirm({ title, body = [], label, tone = "", action, input = nu
       node.remove();
       resolve(isDone);
     }
-    node.addEventListener("cancel", () => end(false));
+    // Escape neither drops a value that was typed, nor hides an action that is running.
+    node.addEventListener("cancel", (event) => {
+      if (no.disabled || form.querySelector("textarea")?.value) event.preventDefault();
+    });
+    node.addEventListener("close", () => end(false));
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
-      yes.disabled = true;
+      yes.disabled = no.disabled = true;
       error.hidden = true;
       try {
         await action();
@@ -27,7 +31,8 @@ export function confirm({ title, body = [], label, tone = "", action, input = nu
       } catch (reason) {
         error.textContent = reason.message;
         error.hidden = false;
-        yes.disabled = false;
+        yes.disabled = no.disabled = false;
+        if (!node.open) notice(reason.message, "bad"); // Browsers let a second Escape close any dialog.
       }
     });
     document.body.append(node);

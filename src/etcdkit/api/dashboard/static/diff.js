@@ -6,7 +6,7 @@ import { el } from "./dom.js";
 const PAIRS_MAX = 4_000_000;
 
 // Returns the pairs of equal lines [at in a, at in b], in order: a longest common subsequence.
-function match(a, b) {
+export function match(a, b) {
   let start = 0;
   while (start < a.length && start < b.length && a[start] === b[start]) start += 1;
   let tail = 0;
@@ -52,7 +52,9 @@ export function showDiff(before, after) {
   if (!near.includes(true)) return el("p", { class: "soft" }, "No difference.");
   const rows = [];
   lines.forEach((line, at) => {
-    if (near[at]) rows.push(el("div", { class: line.kind }, line.text || " "));
+    // Two versions may differ only in their line ends.
+    const text = line.kind === "same" ? line.text : line.text.replaceAll("\r", "␍");
+    if (near[at]) rows.push(el("div", { class: line.kind }, text || " "));
     else if (at === 0 || near[at - 1]) rows.push(el("div", { class: "gap" }, "⋯"));
   });
   return el("div", { class: "diff", role: "group", "aria-label": "Differences" }, rows);
@@ -69,8 +71,9 @@ export function merge(base, mine, theirs) {
     const isEnd = at === o.length;
     if (!isEnd && !(ofA.has(at) && ofB.has(at))) continue;
     const [nextJ, nextK] = isEnd ? [a.length, b.length] : [ofA.get(at), ofB.get(at)];
-    const [old, ours, others] = [o.slice(i, at), a.slice(j, nextJ), b.slice(k, nextK)].map((part) => part.join("\n"));
     const parts = [a.slice(j, nextJ), b.slice(k, nextK)];
+    // Joined, one empty line would be the same as none.
+    const [old, ours, others] = [o.slice(i, at), ...parts].map((part) => JSON.stringify(part));
     if (ours === others || others === old) merged.push(...parts[0]);
     else if (ours === old) merged.push(...parts[1]);
     else {

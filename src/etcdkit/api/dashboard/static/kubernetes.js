@@ -107,7 +107,7 @@ function read(bytes) {
     const number = Number(tag >> 3n);
     const kind = Number(tag & 7n);
     if (number === 0 || ![0, 1, 2, 5].includes(kind)) throw new RangeError("no message");
-    if (kind === 0) fields.push([number, varint()]);
+    if (kind === 0) fields.push([number, BigInt.asIntN(64, varint())]);
     else if (kind === 2) fields.push([number, take(Number(varint()))]);
     else
       fields.push([

@@ -3,7 +3,9 @@
 //   #/cluster   #/keys/key/<base64>   #/keys/folder/<base64>   #/live/<base64>   ...
 
 import { loadSession, logOut, session } from "./api.js";
+import { confirm } from "./dialog.js";
 import { el, icon } from "./dom.js";
+import { countDrafts, dropDraftsOfOthers } from "./drafts.js";
 import * as access from "./pages/access.js";
 import * as care from "./pages/care.js";
 import * as cluster from "./pages/cluster.js";
@@ -12,6 +14,7 @@ import * as leases from "./pages/leases.js";
 import * as live from "./pages/live.js";
 import * as login from "./pages/login.js";
 import { observe, refresh } from "./state.js";
+import { plural, showName } from "./text.js";
 
 const VIEWS = {
   cluster: ["Cluster", cluster],
@@ -71,15 +74,25 @@ function askForLogin() {
   );
 }
 
+function askToLogOut() {
+  const action = () => {
+    logOut();
+    dropDraftsOfOthers();
+  };
+  if (!countDrafts()) return action();
+  const title = `Discard ${plural(countDrafts(), "unsaved edit")}?`;
+  return confirm({ title, label: "Discard and log out", tone: "danger", action });
+}
+
 function describeSession() {
   document.body.classList.toggle("read-only", !session.may_change);
   const lines = [
     el("span", { class: "soft" }, session.server),
     !session.may_change && el("span", { class: "tag" }, "read-only"),
   ];
-  if (session.user) lines.unshift(el("strong", {}, session.user));
+  if (session.user) lines.unshift(el("strong", {}, showName(session.user)));
   if (session.user && session.has_login)
-    lines.push(el("button", { type: "button", class: "link", on: { click: logOut } }, "Log out"));
+    lines.push(el("button", { type: "button", class: "link", on: { click: askToLogOut } }, "Log out"));
   document.getElementById("who").replaceChildren(...lines.filter(Boolean));
 }
 
@@ -91,6 +104,7 @@ async function start() {
     return;
   }
   describeSession();
+  dropDraftsOfOthers();
   if (session.has_auth && session.has_login && !session.user) {
     askForLogin();
     return;
@@ -111,5 +125,10 @@ observe((state, error) => {
   document.querySelector('#nav a[data-view="cluster"]').dataset.tone = tone;
 });
 document.addEventListener("login-needed", askForLogin);
+// As an address, #page would open another view.
+document.querySelector(".skip").addEventListener("click", (event) => {
+  event.preventDefault();
+  page.focus();
+});
 addEventListener("hashchange", route);
 start();

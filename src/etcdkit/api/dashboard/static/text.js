@@ -1,8 +1,12 @@
 // Bytes as text, and numbers as people read them.
 //
-// The API sends keys and values as base64. A key that is not text is shown with escapes, which can be typed, too: \x00.
+// The API sends keys and values as base64. What cannot be seen in a key is shown with escapes, which can be typed,
+// too: \x00.
 
-const strict = new TextDecoder("utf-8", { fatal: true });
+// Without `ignoreBOM`, the decoder drops a byte order mark.
+const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+// The backslash, controls, direction marks, characters without a shape, and all spaces but a single one between words.
+const UNSEEN = /[\\\p{C}\p{Default_Ignorable_Code_Point}\u2800]|(?! )\p{Z}|^ | $| (?= )|(?<= ) /gu;
 const encoder = new TextEncoder();
 
 export function toBytes(base64) {
@@ -29,13 +33,21 @@ export function asText(bytes) {
   }
 }
 
+// Returns a key as text that `readKey` turns into the same bytes.
 export function showKey(base64) {
-  const bytes = toBytes(base64);
-  const text = asText(bytes);
-  if (text !== null && !/[\n\r\t\\]/.test(text)) return text;
-  return Array.from(bytes, (byte) =>
-    byte > 31 && byte < 127 && byte !== 92 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`,
-  ).join("");
+  const text = asText(toBytes(base64));
+  // A letter with a separate accent looks like the composed one, so only the composed form is shown as text.
+  if (text !== null && text === text.normalize()) return text.replace(UNSEEN, (found) => escapes(encoder.encode(found)));
+  return atob(base64).replace(/[^ -[\]-~]|^ | $| (?= )|(?<= ) /g, (found) => escapes([found.charCodeAt(0)]));
+}
+
+// Returns the name of a user or a role, with the escapes of a key.
+export function showName(name) {
+  return showKey(encodeText(name));
+}
+
+function escapes(bytes) {
+  return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }
 
 export function readKey(text) {

@@ -1,19 +1,36 @@
 // Users, roles, and the question "what may X do with key K?".
 
 import { ask, session } from "../api.js";
-import { dataTable, el, field } from "../dom.js";
-import { readKey, showKey } from "../text.js";
+import { button, dataTable, el, field } from "../dom.js";
+import { readKey, showKey, showName } from "../text.js";
+import * as accounts from "./accounts.js";
 
 export async function show(page) {
   page.append(el("h1", {}, "Access"));
   const content = el("div", {}, el("p", { class: "soft" }, "Reading …"));
   page.append(content);
-  try {
-    const answer = await ask("access", { name: session.user });
-    content.replaceChildren(state(answer), ...(answer.users.length ? [question(answer.users)] : []), ...tables(answer));
-  } catch (error) {
-    content.replaceChildren(el("p", { class: "error" }, error.message));
+  async function load() {
+    try {
+      const answer = await ask("access", { name: session.user });
+      // Only root may change users and roles, and only root sees all of them.
+      const action = (label, dialog, { look = "small", name = null } = {}) =>
+        answer.is_complete &&
+        button(label, async () => (await dialog()) && load(), {
+          class: `change ${look}`,
+          "aria-label": name,
+          title: name,
+        });
+      content.replaceChildren(
+        state(answer),
+        ...(answer.users.length ? [question(answer.users)] : []),
+        ...userTable(answer, action),
+        ...roleTable(answer, action),
+      );
+    } catch (error) {
+      content.replaceChildren(el("p", { class: "error" }, error.message));
+    }
   }
+  await load();
 }
 
 function state({ is_enabled: isEnabled, is_complete: isComplete, users }) {
@@ -24,7 +41,7 @@ function state({ is_enabled: isEnabled, is_complete: isComplete, users }) {
       { class: "banner warn" },
       el("strong", {}, "Authentication is off."),
       " Everybody who reaches the cluster may do everything. ",
-      users.length ? "The users below count once it is on: " : "Begin with a user called root, then turn it on: ",
+      users.length ? "The users below count once it is on: " : "Begin with a user root that has the role root, then turn it on: ",
       el("code", {}, "etcdctl auth enable"),
     );
   }
@@ -41,7 +58,7 @@ function question(users) {
   const name = el(
     "select",
     {},
-    users.map((user) => el("option", {}, user.name)),
+    users.map((user) => el("option", { value: user.name }, showName(user.name))),
   );
   const key = el("input", { class: "mono", placeholder: "/app/config", spellcheck: "false", required: true });
   const answer = el("p", { class: "answer", "aria-live": "polite" }, "Choose a user and type a key.");
@@ -72,58 +89,77 @@ function question(users) {
 function sentence(name, may) {
   const part = (verb, roles) => [
     el("span", { class: `tag ${roles.length ? "good" : "bad"}` }, roles.length ? `may ${verb}` : `may not ${verb}`),
-    roles.length ? ` this key (role ${roles.join(", ")})` : " this key",
+    roles.length ? ` this key (role ${roles.map(showName).join(", ")})` : " this key",
   ];
-  return [`${name} `, ...part("read", may.read), ", and ", ...part("write", may.write), "."];
+  return [`${showName(name)} `, ...part("read", may.read), ", and ", ...part("write", may.write), "."];
 }
 
-function tables({ users, roles }) {
-  const ofUsers = users.map((user) =>
-    el(
-      "tr",
-      {},
-      el("td", { "data-head": "User" }, el("strong", {}, user.name)),
+function userTable({ users, roles }, action) {
+  const rows = users.map((user) => {
+    const name = showName(user.name);
+    const tags = user.roles.map((role) =>
       el(
-        "td",
-        { "data-head": "Roles" },
-        user.roles.length
-          ? user.roles.map((role) => el("span", { class: "tag" }, role))
-          : el("span", { class: "soft" }, "none"),
+        "span",
+        { class: "tag" },
+        showName(role),
+        action("×", () => accounts.revokeRole(user.name, role), {
+          look: "link remove",
+          name: `Revoke ${showName(role)} from ${name}`,
+        }),
       ),
-    ),
-  );
-  const ofRoles = roles.map((role) =>
-    el(
-      "tr",
-      {},
-      el("td", { "data-head": "Role" }, el("strong", {}, role.name)),
+    );
+    return row({ User: el("strong", {}, name), Roles: tags.length ? tags : el("span", { class: "soft" }, "none") }, [
+      accounts.missingRoles(user, roles).length > 0 && action("Grant role …", () => accounts.grantRole(user, roles)),
+      action("Password …", () => accounts.changePassword(user.name)),
+      action("Delete …", () => accounts.deleteUser(user.name), { look: "small danger" }),
+    ]);
+  });
+  return section("Users", action("New user …", accounts.addUser), ["User", "Roles", ""], rows);
+}
+
+function roleTable({ users, roles }, action) {
+  const rows = roles.map(({ name, permissions }) => {
+    const lines = permissions.map((permission) =>
       el(
-        "td",
-        { "data-head": "May" },
-        role.name === "root"
-          ? "do everything"
-          : role.permissions.length
-            ? role.permissions.map(describe)
-            : el("span", { class: "soft" }, "do nothing yet"),
+        "div",
+        {},
+        describe(permission),
+        action("×", () => accounts.revokePermission(name, permission, describe(permission)), {
+          look: "link remove",
+          name: `Revoke this permission from ${showName(name)}`,
+        }),
       ),
-    ),
+    );
+    const may = lines.length ? el("div", {}, lines) : el("span", { class: "soft" }, "do nothing yet");
+    return row({ Role: el("strong", {}, showName(name)), May: name === "root" ? "do everything" : may }, [
+      name !== "root" && action("Grant permission …", () => accounts.grantPermission(name)),
+      action("Delete …", () => accounts.deleteRole(name, users), { look: "small danger" }),
+    ]);
+  });
+  return section("Roles", action("New role …", accounts.addRole), ["Role", "May", ""], rows);
+}
+
+function row(cells, actions) {
+  return el(
+    "tr",
+    {},
+    Object.entries(cells).map(([head, cell]) => el("td", { "data-head": head }, cell)),
+    el("td", { class: "end change", "data-head": "" }, actions),
   );
+}
+
+function section(title, create, heads, rows) {
   return [
-    el("h2", {}, "Users"),
-    users.length
-      ? dataTable(["User", "Roles"], el("tbody", {}, ofUsers))
-      : el("p", { class: "empty-line" }, "There are no users."),
-    el("h2", {}, "Roles"),
-    roles.length
-      ? dataTable(["Role", "May"], el("tbody", {}, ofRoles))
-      : el("p", { class: "empty-line" }, "There are no roles."),
+    el("div", { class: "heading" }, el("h2", {}, title), create),
+    rows.length
+      ? dataTable(heads, el("tbody", {}, rows))
+      : el("p", { class: "empty-line" }, `There are no ${title.toLowerCase()}.`),
   ];
 }
 
 function describe({ key, end, read, write }) {
   const verb = read && write ? "read and write" : read ? "read" : "write";
-  const from = showKey(key);
-  return el("div", {}, `${verb} `, ...range(key, end, from));
+  return [`${verb} `, ...range(key, end, showKey(key))];
 }
 
 function range(key, end, from) {

@@ -236,7 +236,7 @@ async function addMember() {
   };
   isLearner.addEventListener("change", explain);
   explain();
-  let flags = [];
+  let command = "";
   const isDone = await act({
     title: "Add a member",
     input: [
@@ -247,15 +247,19 @@ async function addMember() {
     ],
     label: "Add",
     run: async () =>
-      ({ flags } = await ask("add-member", { name: name.value, peer_urls: urls.value, is_learner: isLearner.checked })),
+      ({ command } = await ask("add-member", {
+        name: name.value,
+        peer_urls: urls.value,
+        is_learner: isLearner.checked,
+      })),
     done: "The cluster expects the new member.",
   });
   if (isDone) {
     await confirm({
       title: "Now start it",
       body: [
-        el("p", {}, "Start etcd there with these flags, and those for its client URLs:"),
-        el("pre", { class: "value" }, flags.join("\n")),
+        el("p", {}, "Run this there, and add the flags for its client URLs:"),
+        el("pre", { class: "value" }, command),
       ],
       label: "Done",
       action: () => {},

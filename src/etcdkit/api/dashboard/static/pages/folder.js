@@ -4,10 +4,8 @@ import { ask, download } from "../api.js";
 import { confirm, notice, trying } from "../dialog.js";
 import { button, el, field } from "../dom.js";
 import { plural, showKey } from "../text.js";
+import { importKeys } from "./import.js";
 import { newKey } from "./keys.js";
-
-const PART = 100;
-const PART_CHARACTERS = 1024 * 1024;
 
 export function showFolder(page, prefix, { changed, go }) {
   const name = showKey(prefix);
@@ -28,7 +26,7 @@ export function showFolder(page, prefix, { changed, go }) {
   ask("count", { prefix }).then(
     (answer) =>
       (count.textContent = `${plural(answer.count, "key")} ${answer.count === 1 ? "begins" : "begin"} with this.`),
-    (error) => (count.textContent = error.message),
+    (error) => (count.textContent = error.status === 403 ? "Your roles do not cover this whole folder." : error.message),
   );
 }
 
@@ -64,47 +62,4 @@ async function deleteAll(prefix, name, changed) {
       changed();
     },
   });
-}
-
-async function importKeys(changed) {
-  const file = el("input", { type: "file", accept: ".jsonl,application/json", required: true });
-  const overwrite = el("input", { type: "checkbox" });
-  await confirm({
-    title: "Import keys",
-    body: el("p", {}, "Takes a file of “Export”: one key on each line, with its full name. Leases are not imported."),
-    input: [field("File", file), el("label", { class: "check" }, overwrite, "Overwrite keys that exist")],
-    label: "Import",
-    action: async () => {
-      const pairs = (await file.files[0].text())
-        .split("\n")
-        .filter(Boolean)
-        .map((line) => {
-          const { key, value } = JSON.parse(line);
-          if (typeof key !== "string" || typeof value !== "string") throw new Error("This is no file of “Export”.");
-          return { key, value };
-        });
-      let written = 0;
-      for (const part of parts(pairs)) {
-        written += (await ask("import", { pairs: part, overwrite: overwrite.checked })).written;
-      }
-      notice(`${plural(written, "key")} written, ${plural(pairs.length - written, "key")} left as they were.`);
-      changed();
-    },
-  });
-}
-
-// A transaction has limits for its operations and for its size.
-function* parts(pairs) {
-  let part = [];
-  let size = 0;
-  for (const pair of pairs) {
-    const length = pair.key.length + pair.value.length;
-    if (part.length === PART || (part.length && size + length > PART_CHARACTERS)) {
-      yield part;
-      [part, size] = [[], 0];
-    }
-    part.push(pair);
-    size += length;
-  }
-  if (part.length) yield part;
 }

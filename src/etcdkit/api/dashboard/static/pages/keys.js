@@ -1,6 +1,6 @@
 // Keys as a tree of folders. A folder is read when it is opened, and in parts, so a million keys are no more than ten.
 
-import { ask } from "../api.js";
+import { ask, session } from "../api.js";
 import { confirm } from "../dialog.js";
 import { button, el, field, icon } from "../dom.js";
 import { encodeText, plural, readKey, showKey } from "../text.js";
@@ -48,6 +48,7 @@ export function show(page, argument, go) {
   page.append(el("h1", { class: "sr" }, "Keys"), panes);
 
   // `expanded`: the folders that are open. They stay so when the tree is read again.
+  // `newest`: the list that was asked for last. A slow answer for an older one must not replace it.
   const tree = { list, delimiter: () => encodeText(separator.value), open, selected: "", expanded: new Set() };
   let searching = new AbortController();
 
@@ -133,41 +134,29 @@ function foldersAbove(path, separator) {
 }
 
 async function showRoot(tree) {
-  const group = el("div", { role: "group" });
+  const group = (tree.newest = el("div", { role: "group" }));
   // What was there stays until the new tree is complete.
   if (!tree.list.children.length) tree.list.append(group);
   try {
     await addEntries(tree, group, { prefix: "" }, 0);
   } catch (error) {
     if (error.status === 401) return;
-    if (error.status !== 403) group.append(el("p", { class: "error" }, error.message));
-    else await addReadable(tree, group);
+    group.append(el("p", { class: "error" }, error.message));
   }
-  if (!group.children.length) group.append(el("p", { class: "soft pad" }, "The store is empty."));
-  tree.list.replaceChildren(group);
-}
-
-// A user who may not read all keys begins with those that their roles name.
-async function addReadable(tree, group) {
-  const { session } = await import("../api.js");
-  const { roles } = await ask("access", { name: session.user });
-  for (const { key, end, read } of roles.flatMap((role) => role.permissions)) {
-    if (!read) continue;
-    group.append(end ? folderRow(tree, key, 0, showKey(key)) : keyRow(tree, { key }, 0, showKey(key)));
-  }
-  if (!group.children.length) group.append(el("p", { class: "soft pad" }, "Your roles allow you to read no key."));
+  const nothing = session.user ? "There is no key that you may read." : "The store is empty.";
+  if (!group.children.length) group.append(el("p", { class: "soft pad" }, nothing));
+  if (tree.newest === group) tree.list.replaceChildren(group);
 }
 
 // The server answers with what it has found within a moment; so this asks again until a part is full.
 async function addEntries(tree, group, { prefix, start = "" }, depth) {
-  const above = showKey(prefix);
   let missing = PART;
   do {
-    const answer = await ask("folder", { prefix, start, delimiter: tree.delimiter(), limit: missing });
+    const fields = { prefix, start, delimiter: tree.delimiter(), limit: missing, name: session.user };
+    const answer = await ask("folder", fields);
     for (const entry of answer.entries) {
       const path = entry.folder ?? entry.key;
-      const name = showKey(path);
-      const short = name.startsWith(above) ? name.slice(above.length) : name;
+      const short = showKey(btoa(atob(path).slice(atob(prefix).length)));
       group.append(
         entry.folder
           ? folderRow(tree, path, depth, short)
@@ -243,13 +232,13 @@ function folderRow(tree, path, depth, name) {
 }
 
 async function showFound(tree, fields, signal) {
-  const group = el("div", { role: "group" });
+  const group = (tree.newest = el("div", { role: "group" }));
   const status = el("p", { class: "soft pad" }, "Searching …");
   tree.list.replaceChildren(group, status);
   let [start, seen, count, part] = ["", 0, 0, PART];
   try {
     do {
-      const answer = await ask("search", { ...fields, start, limit: part - count }, signal);
+      const answer = await ask("search", { ...fields, start, limit: part - count, name: session.user }, signal);
       for (const entry of answer.entries) group.append(keyRow(tree, entry, 0, showKey(entry.key)));
       count += answer.entries.length;
       seen += answer.seen;

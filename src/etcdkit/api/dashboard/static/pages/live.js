@@ -69,7 +69,9 @@ export function show(page, [path], go) {
           "watch",
           { prefix: readKey(prefix.value), revision },
           (answer) => {
-            revision = answer.revision + 1;
+            // While a watch catches up, the revision of its answers is ahead of their changes.
+            if (answer.changes.length) revision = answer.changes.at(-1).revision + 1;
+            else revision ||= answer.revision + 1;
             for (const change of answer.changes) {
               change.time = new Date();
               if (isPaused) waiting.push(change);

@@ -1,26 +1,35 @@
-// One key: its value in several forms, its history, and an editor that never overwrites somebody else's change.
+// One key: its value in several forms, and its history.
 
 import { ask, session } from "../api.js";
 import { confirm, notice, trying } from "../dialog.js";
-import { merge, showDiff } from "../diff.js";
+import { showDiff } from "../diff.js";
 import { button, el } from "../dom.js";
+import { findDraft } from "../drafts.js";
+import { indentJson } from "../json.js";
 import { isKubernetes, readable, valueText } from "../kubernetes.js";
-import { asText, encodeText, hexDump, plural, showKey, showSeconds, showSize, toBytes } from "../text.js";
-
-const MARKS = /^(<<<<<<< yours|>>>>>>> theirs)$/m;
+import { asText, hexDump, plural, showKey, showSeconds, showSize, toBytes } from "../text.js";
+import { edit } from "./editor.js";
 
 export async function showValue(page, key, { changed, go }) {
   const body = el("div", { class: "stack" });
   page.append(el("h2", { class: "path" }, showKey(key)), body);
+  const context = { load, changed, go, openEditor };
+  function openEditor(pair, start = null) {
+    const box = el("div", { class: "content" });
+    body.replaceChildren(meta(pair, toBytes(pair.value).length), box);
+    edit(box, pair, context, start);
+  }
   async function load() {
     try {
       const { pair } = await ask("key", { key });
-      body.replaceChildren(...(pair ? view(pair, { load, changed, go }) : gone(go)));
+      body.replaceChildren(...(pair ? view(pair, context) : gone(go)));
     } catch (error) {
       body.replaceChildren(el("p", { class: "error" }, error.message));
     }
   }
-  await load();
+  const draft = findDraft(key);
+  if (draft) openEditor(draft.pair, draft.text);
+  else await load();
 }
 
 function gone(go) {
@@ -39,13 +48,8 @@ function formsOf(bytes) {
     if (object !== null) forms.Kubernetes = object;
   }
   if (text !== null) {
-    if (/^\s*[[{]/.test(text)) {
-      try {
-        forms.JSON = JSON.stringify(JSON.parse(text), null, 2);
-      } catch {
-        // Text that only looks like JSON.
-      }
-    }
+    const indented = indentJson(text);
+    if (indented !== null) forms.JSON = indented;
     forms.Text = text;
   }
   forms.Hex = hexDump(bytes);
@@ -75,9 +79,7 @@ function view(pair, context) {
   );
   const actions = el("div", { class: "actions" });
   if (forms.Text !== undefined) {
-    actions.append(
-      button("Edit", () => edit(content, actions, tabs, pair, forms.Text, context), { class: "change main" }),
-    );
+    actions.append(button("Edit", () => context.openEditor(pair), { class: "change main" }));
   }
   actions.append(button("Delete …", () => remove(pair, context), { class: "change danger" }));
   return [meta(pair, bytes.length), tabs, content, actions];
@@ -106,72 +108,6 @@ function meta(pair, size) {
     Object.entries(facts).map(([name, fact]) => el("div", {}, el("dt", {}, name), el("dd", {}, String(fact)))),
     el("div", {}, el("dt", {}, "Lease"), lease),
   );
-}
-
-function edit(content, actions, tabs, pair, text, context, start = text) {
-  const area = el("textarea", { class: "value mono", spellcheck: "false", "aria-label": "Value", value: start });
-  const hint = el("p", { class: "soft hint" }, " ");
-  const wasJson = isJson(text) && /^\s*[[{]/.test(text);
-  const check = () => (hint.textContent = wasJson && !isJson(area.value) ? "This is not valid JSON any more." : " ");
-  area.addEventListener("input", check);
-  const save = () =>
-    trying(async () => {
-      if (MARKS.test(area.value) && !MARKS.test(text))
-        throw new Error("Decide first between yours and theirs, and delete the marks.");
-      const answer = await ask("save", { key: pair.key, value: encodeText(area.value), modified: pair.modified });
-      if (answer.is_saved) {
-        notice("Saved.");
-        context.changed();
-        await context.load();
-      } else await resolve(answer.pair);
-    });
-  async function resolve(theirs) {
-    const other = theirs ? asText(toBytes(theirs.value)) : null;
-    if (other === null) {
-      notice(
-        theirs ? "Somebody replaced it by a value that is no text." : "Somebody deleted this key meanwhile.",
-        "bad",
-      );
-      return;
-    }
-    const merged = merge(text, area.value, other);
-    content.replaceChildren(
-      el(
-        "div",
-        { class: "banner warn" },
-        el("strong", {}, "Somebody else has changed this key meanwhile."),
-        " ",
-        merged.conflicts
-          ? `Both of you changed the same lines ${merged.conflicts === 1 ? "at one place" : `at ${merged.conflicts} places`}: decide between the marks below.`
-          : "Your changes fit together. Look at the result, and save it.",
-      ),
-      el("h3", {}, "What they changed"),
-      showDiff(text, other),
-      el("h3", {}, "Result"),
-    );
-    const below = el("div", {});
-    content.append(below);
-    edit(below, actions, tabs, theirs, other, context, merged.text);
-  }
-  area.addEventListener("keydown", (event) => {
-    if (event.key === "s" && (event.ctrlKey || event.metaKey)) {
-      event.preventDefault();
-      save();
-    }
-  });
-  tabs.hidden = true;
-  content.replaceChildren(area, hint);
-  actions.replaceChildren(button("Save", save, { class: "main" }), button("Cancel", context.load));
-  area.focus();
-}
-
-function isJson(text) {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function remove(pair, { load, changed }) {

@@ -1,0 +1,54 @@
+// Reads a file of “Export”, also after an editor or a shell has saved it: one JSON object on each line.
+//
+//   {"key":"L2E=","value":"MQ==", ...}
+
+import { showKey } from "./text.js";
+
+// Returns [{ key, value, line }], each key once. Throws at the first line that is wrong, and names it.
+export function readExport(bytes) {
+  const pairs = new Map();
+  const lines = new TextDecoder(findEncoding(bytes)).decode(bytes).split(/\r\n|\r|\n/);
+  lines.forEach((text, at) => {
+    // This also removes the byte order marks of files that were joined.
+    const trimmed = text.trim();
+    if (!trimmed) return;
+    const pair = readLine(trimmed, at + 1);
+    const earlier = pairs.get(pair.key);
+    if (!earlier) pairs.set(pair.key, pair);
+    else if (earlier.value !== pair.value)
+      throw wrong(pair.line, `the key ${showKey(pair.key)} has another value on line ${earlier.line}. Keep one`);
+  });
+  return [...pairs.values()];
+}
+
+// Windows PowerShell writes UTF-16. A file begins with ASCII, so a zero byte shows it where the mark is missing.
+function findEncoding([first, second]) {
+  if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
+  return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
+}
+
+function readLine(text, line) {
+  let fields = null;
+  try {
+    fields = JSON.parse(text);
+  } catch {
+    // Reported below, with the line's number.
+  }
+  if (fields === null || typeof fields !== "object" || Array.isArray(fields))
+    throw wrong(line, 'expected one whole JSON object, such as {"key":"L2E=","value":"MQ=="}');
+  if ("error" in fields && !("key" in fields)) throw wrong(line, "the export broke off here, so keys are missing");
+  const [key, value] = ["key", "value"].map((name) => {
+    const content = fields[name];
+    if (content === undefined) throw wrong(line, `the field "${name}" is missing`);
+    if (typeof content !== "string" || content.length % 4 || !/^[A-Za-z0-9+/]*={0,2}$/.test(content))
+      throw wrong(line, `the field "${name}" is not base64`);
+    // The same bytes have several spellings.
+    return btoa(atob(content));
+  });
+  if (!key) throw wrong(line, "the key is empty");
+  return { key, value, line };
+}
+
+function wrong(line, reason) {
+  return new Error(`Line ${line}: ${reason}.`);
+}
