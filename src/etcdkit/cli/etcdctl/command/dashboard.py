@@ -14,6 +14,7 @@ from typing import Final
 
 from etcdkit.api.dashboard.app import PREFIX, Dashboard
 from etcdkit.api.dashboard.guard import Guard
+from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.dashboard.http_server import DashboardServer
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
@@ -37,7 +38,7 @@ async def _serve(session: Session, port: int) -> None:
     user = session.flags.string("user").partition(":")[0]
     page_session = {
         "server": ", ".join(session.endpoints),
-        "user": user,
+        "user": user or find_certificate_user(session.flags.string("cert")),
         "has_login": False,
         "has_auth": bool(user),
     }
