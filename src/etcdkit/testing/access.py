@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Protocol
 
-from etcdkit.base.errors import LeaseNotFound
+from etcdkit.base.errors import Compacted, LeaseNotFound
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb import rpc_pb2 as rpc
@@ -18,6 +20,8 @@ if TYPE_CHECKING:
 
 ROOT: Final = "root"
 _ROOT: Final = ROOT.encode()
+# Only ends a compaction or a defragmentation that hangs.
+FREE_SECONDS: Final = 60.0
 
 
 class HasId(Protocol):
@@ -57,9 +61,23 @@ class Access(ABC):
             client.lease.revoke(lease if isinstance(lease, int) else lease.id)
 
     def reset(self) -> None:
-        """Delete all keys, leases, users and roles. Revisions go on, so a test must not expect certain ones."""
+        """Delete all keys, leases, users, roles and alarms. Revisions go on, so a test must not expect certain ones."""
         with self.target.rpc_client() as client:
+            had_alarms = bool(client.maintenance.disarm().alarms)  # first: with CORRUPT, nothing can be deleted
             delete_everything(client, keeps_root=bool(self.target.password))
+            status = client.maintenance.status()
+            if had_alarms or 0 < status.dbSizeQuota < 2 * status.dbSize:
+                self._free_space(client)
+
+    def _free_space(self, client: RpcClient) -> None:
+        """Deleted keys still count for the quota, so the next test would raise NOSPACE again."""
+        with suppress(Compacted):  # by the test itself
+            client.kv.compact(client.kv.get(b"\0").header.revision, physical=True, timeout=FREE_SECONDS)
+        for endpoint in self.target.endpoints:
+            with replace(self.target, endpoints=[endpoint]).rpc_client() as member:
+                member.kv.get(b"\0")  # it has applied the compaction
+                member.maintenance.defragment(timeout=FREE_SECONDS)
+        client.maintenance.disarm()
 
 
 def delete_everything(client: RpcClient, *, keeps_root: bool) -> None:

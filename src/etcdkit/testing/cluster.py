@@ -29,11 +29,21 @@ STATUS_SECONDS: Final = 0.5
 class ClusterMember(EtcdMember):
     """A member whose network can fail."""
 
-    def __init__(self, program: Program, folder: Path, name: str, links: Links) -> None:
+    def __init__(
+        self, program: Program, folder: Path, name: str, links: Links, cluster: EtcdCluster | None = None
+    ) -> None:
         super().__init__(program, folder, name)
         self._links = links
+        self._cluster = cluster
         self.is_cut = False
         self.peer_url = f"http://{links.add(name, self.peer_address)}"
+
+    @property
+    def can_get_ready(self) -> bool:
+        """Whether it is one of a majority that runs and is connected."""
+        members = [self] if self._cluster is None else self._cluster.members
+        reached = [member for member in members if member.can_answer and not member.is_cut]
+        return self in reached and 2 * len(reached) > len(members)
 
     def cut(self) -> None:
         """Separate it from all other members, as a broken cable does. Clients still reach it."""
@@ -68,7 +78,7 @@ class EtcdCluster(Served[ClusterMember]):
         self._place = folder
         self._links = Links(lambda: {member.name: member.pid for member in self.members})
         self._links.is_new = True
-        self.members = [ClusterMember(program, folder, f"m{number}", self._links) for number in range(self._size)]
+        self.members = [ClusterMember(program, folder, f"m{n}", self._links, self) for n in range(self._size)]
         for member in self.members:
             member.launch(describe(self.members))
         for member in self.members:
@@ -83,7 +93,7 @@ class EtcdCluster(Served[ClusterMember]):
         self._links = None
 
     def reset(self) -> None:
-        """Make the cluster whole again, and delete all keys, leases, users and roles. Members that were added stay."""
+        """Make the cluster whole again, and delete all that tests have left. Members that were added stay."""
         for member in self.members:
             member.heal()
         super().reset()
@@ -119,7 +129,7 @@ class EtcdCluster(Served[ClusterMember]):
         """Add a member with a vote; return it when it is ready."""
         if self._links is None:
             raise RuntimeError("the cluster is not running")
-        member = ClusterMember(self._program, self._place, f"m{len(self.members)}", self._links)
+        member = ClusterMember(self._program, self._place, f"m{len(self.members)}", self._links, self)
         with self.target.rpc_client() as client:
             client.cluster.member_add([member.peer_url])
         self.members.append(member)

@@ -8,12 +8,15 @@ secure_etcd = factories.etcd("secure_server")
 
 from __future__ import annotations
 
+import os
 from collections.abc import AsyncIterator, Iterator, Sequence
 from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
 
 import pytest
+
+from etcdkit.testing.failure_log import EMPTIED, logs_shown
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
@@ -51,7 +54,8 @@ def etcd_server(
                 yield running
             return
         with _make(EtcdServer, request, flags=flags, tls=tls, root_password=root_password) as started:
-            yield started
+            with logs_shown(request.config, started):
+                yield started
 
     return server
 
@@ -79,12 +83,39 @@ def etcd(server: str = "etcd_server") -> Any:
 
     @pytest.fixture
     def client(request: pytest.FixtureRequest) -> Iterator[Client]:
-        served: Access = request.getfixturevalue(server)
-        served.reset()
-        with served.client() as opened:
+        with _emptied(request, server).client() as opened:
             yield opened
 
     return client
+
+
+def etcd_env(server: str = "etcd_server") -> Any:
+    """Return a fixture that points `Client()`, `AsyncClient()` and etcdctl at the fixture `server`, which is empty when
+    a test begins. It sets their variables for the time of the test, and is the server."""
+
+    @pytest.fixture
+    def environment(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Access:
+        served = _emptied(request, server)
+        if served.target.namespace:
+            advice = f"a plain Client() has no namespace: it cannot share {ENDPOINTS_OPTION} with other workers"
+            pytest.fail(advice, pytrace=False)
+        for name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
+            monkeypatch.delenv(name)  # the developer's own user or certificate
+        for name, text in served.target.variables.items():
+            monkeypatch.setenv(name, text)
+        return served
+
+    return environment
+
+
+def _emptied(request: pytest.FixtureRequest, server: str) -> Access:
+    """Return the fixture `server`. It is emptied once for a test: another fixture may have filled it since."""
+    served: Access = request.getfixturevalue(server)
+    emptied = request.node.stash.setdefault(EMPTIED, [])
+    if served not in emptied:
+        emptied.append(served)
+        served.reset()
+    return served
 
 
 def async_etcd(server: str = "etcd_server") -> Any:
@@ -94,9 +125,7 @@ def async_etcd(server: str = "etcd_server") -> Any:
     """
 
     async def client(request: pytest.FixtureRequest) -> AsyncIterator[AsyncClient]:
-        served: Access = request.getfixturevalue(server)
-        served.reset()
-        async with served.async_client() as opened:
+        async with _emptied(request, server).async_client() as opened:
             yield opened
 
     if find_spec("pytest_asyncio") is None:
@@ -119,7 +148,7 @@ def etcd_cluster(
         from etcdkit.testing.cluster import EtcdCluster
 
         settings = {"size": size, "flags": flags, "tls": tls, "root_password": root_password}
-        with _make(EtcdCluster, request, **settings) as started:
+        with _make(EtcdCluster, request, **settings) as started, logs_shown(request.config, started):
             yield started
 
     return cluster

@@ -52,7 +52,25 @@ class EtcdMember:
     @property
     def log(self) -> str:
         """All that it has logged."""
-        return self._log.read_text(errors="replace")
+        return self.read_log(0)
+
+    @property
+    def log_bytes(self) -> int:
+        """The size of its log."""
+        return self._log.stat().st_size if self._log.exists() else 0
+
+    def read_log(self, offset: int) -> str:
+        """Return what it has logged since its log had that size."""
+        if not self._log.exists():
+            return ""
+        with self._log.open("rb") as file:
+            file.seek(offset)
+            return file.read().decode(errors="replace")
+
+    @property
+    def can_get_ready(self) -> bool:
+        """Whether it will serve if one waits for it."""
+        return not self._is_paused
 
     @property
     def is_running(self) -> bool:
@@ -90,9 +108,12 @@ class EtcdMember:
         self._process = Process(self._program.command(flags), self._log)
 
     def wait_ready(self) -> None:
-        """Wait until it serves linearizable requests, for which it needs a leader. Raise NotStarted."""
+        """Wait until it serves linearizable requests, for which it needs a leader. Raise NotStarted.
+
+        If it can have none, because it or too many others are down or cut off, wait only until it listens.
+        """
         until = time.monotonic() + START_SECONDS_MAX
-        while not (self._is_listening() and self._owns_port() and self._answers()):
+        while not (self._is_listening() and self._owns_port() and (not self.can_get_ready or self._answers())):
             if not self.is_running:
                 raise NotStarted(f"the member has ended with exit code {self._running.poll()}{self._end_of_log()}")
             if time.monotonic() > until:
@@ -100,7 +121,7 @@ class EtcdMember:
             time.sleep(LOOK_SECONDS)
 
     def start(self) -> None:
-        """Start it again, with its data, after `kill`; return when it is ready."""
+        """Start it again, with its data, after `kill`; return as `wait_ready` does."""
         self.launch()
         self.wait_ready()
 

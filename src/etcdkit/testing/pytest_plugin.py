@@ -3,6 +3,7 @@
     etcd_server     a running etcd, one for all tests of a process
     etcd            a client of it; keys, leases, users and roles of earlier tests are gone
     async_etcd      the same with the asynchronous client
+    etcd_env        points a plain `Client()` of the code under test at the server
     etcd_cluster    three members of its own for each test that uses it
 
 `factories` makes more of them. pytest imports this module in each run, so it must be cheap: etcd itself is imported by
@@ -12,13 +13,14 @@ the first fixture that is used.
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Generator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
+from typing import Any
 
 import pytest
 
-from etcdkit.testing import factories
+from etcdkit.testing import factories, failure_log
 
 
 class _AsTheyAre:
@@ -38,7 +40,22 @@ sys.meta_path.insert(0, _AsTheyAre)
 etcd_server = factories.etcd_server()
 etcd = factories.etcd()
 async_etcd = factories.async_etcd()
+etcd_env = factories.etcd_env()
 etcd_cluster = factories.etcd_cluster()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Note where the members' logs of this test begin."""
+    failure_log.note_begin(item)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    """Show the members' logs with a failure."""
+    report = (yield).get_result()
+    if report.failed:
+        failure_log.add_logs(item, report)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -14,6 +14,7 @@ from etcdkit.testing.certificates import Certificates
 from etcdkit.testing.member import PORT_TAKEN, EtcdMember, NotStarted
 from etcdkit.testing.program import Program
 from etcdkit.testing.target import Target
+from etcdkit.testing.v2_keys import delete_v2_keys
 
 START_ATTEMPTS_MAX: Final = 5
 
@@ -116,7 +117,7 @@ class Served(Access, Generic[AnyMember]):
         return Target(endpoints, ca=self._program.ca, user=user, password=self._root_password)
 
     def reset(self) -> None:
-        """Delete all keys, leases, users and roles. Revisions go on, so a test must not expect certain ones.
+        """Delete all keys (v2, too), leases, users, roles and alarms. Revisions go on from test to test.
 
         Members that were killed or paused run again after this. If a test has left a password that only the test knows,
         the members start from nothing, at the same endpoints.
@@ -127,6 +128,7 @@ class Served(Access, Generic[AnyMember]):
             self.start()
         try:
             super().reset()
+            delete_v2_keys(self.target)
         except EtcdError:
             for member in self.members:
                 member.clear()

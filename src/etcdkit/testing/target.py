@@ -24,6 +24,17 @@ class Target:
     password: str = ""
     namespace: str = ""  # The prefix that clients put before all keys. `rpc_client` does not.
 
+    @property
+    def variables(self) -> dict[str, str]:
+        """The environment with which `Client()` and etcdctl reach it. No variable holds a namespace."""
+        settings = {
+            "ENDPOINTS": ",".join(self.endpoints),
+            "CACERT": self.ca,
+            "USER": self.user,
+            "PASSWORD": self.password,
+        }
+        return {f"ETCDCTL_{name}": text for name, text in settings.items() if text}
+
     def client(self) -> Client:
         """Return a new client."""
         return Client(self.endpoints, ca=self.ca, user=self.user, password=self.password, namespace=self.namespace)

@@ -37,3 +37,16 @@ def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> 
         fourth.cut()
         cluster.reset()
         assert client.kv.get(b"", prefix=True).count == 0
+
+
+def test_members_start_one_by_one_after_all_were_killed(etcd_cluster: EtcdCluster) -> None:
+    with etcd_cluster.client() as client:
+        client.put("a", "1")
+    for member in etcd_cluster.members:
+        member.kill()
+
+    for member in etcd_cluster.members:
+        member.start()
+
+    with replace(etcd_cluster.target, endpoints=[member.endpoint]).rpc_client() as client:
+        assert client.kv.get(b"a", serializable=True).kvs[0].value == b"1"

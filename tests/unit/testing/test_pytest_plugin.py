@@ -30,6 +30,7 @@ def test_the_plugin_costs_those_nothing_who_do_not_use_it() -> None:
         "etcdkit",
         "etcdkit.testing",
         "etcdkit.testing.factories",
+        "etcdkit.testing.failure_log",
         "etcdkit.testing.pytest_plugin",
     ]
 
@@ -80,6 +81,48 @@ def test_one_line_says_what_to_install(tmp_path: Path) -> None:
 
     assert done.stdout.count("\netcd needs the libraries of a server: pip install 'etcdkit[server]'\n") == 1
     assert "lmdb" not in done.stdout
+
+
+OWN_CLIENT = """
+import os
+import pytest
+from etcdkit import Client
+from etcdkit.testing import factories
+
+secure_server = factories.etcd_server(tls=True, root_password="a:b")
+secure_etcd = factories.etcd("secure_server")
+secure_env = factories.etcd_env("secure_server")
+os.environ["ETCDCTL_CERT"] = "the developer's own"
+
+@pytest.fixture
+def filled(secure_etcd):
+    secure_etcd.put("a", "1")
+
+def test_it_is_reached(filled, secure_env):
+    assert os.environ["ETCDCTL_ENDPOINTS"] == secure_env.endpoint
+    with Client() as client:
+        assert client.get("a").text == "1"
+
+def test_the_variables_are_back():
+    assert os.environ["ETCDCTL_CERT"] and "ETCDCTL_PASSWORD" not in os.environ
+
+def test_fails_with_a_member(secure_etcd):
+    secure_etcd.rpc.maintenance.defragment()
+    assert False
+
+def test_fails_without_one():
+    assert False
+"""
+
+
+@pytest.mark.slow
+def test_own_clients_reach_the_server_and_a_failure_shows_its_log(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, OWN_CLIENT)
+
+    assert "2 failed, 2 passed" in done.stdout, done.stdout
+    _, log = done.stdout.split("Captured log of member etcd")
+    assert "defragment" in log.partition("test_fails_without_one")[0]
+    assert "serving client traffic" not in log and "earlier lines" not in log
 
 
 def run_pytest(folder: Path, text: str, *options: str) -> subprocess.CompletedProcess[str]:
