@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
+from etcdkit.base import errors as etcd
 from etcdkit.base.errors import INVALID_ARGUMENT, UNAVAILABLE, EtcdError, InvalidAuthToken, PermissionDenied
-from etcdkit.client.rpc import retry
+from etcdkit.client.rpc import errors, retry
 
 LOST = EtcdError("transport is closing", UNAVAILABLE)
 
@@ -37,3 +40,38 @@ def test_a_keep_alive_goes_on_with_other_members_and_tokens() -> None:
     assert retry.may_renew_again(InvalidAuthToken(), failures=1)
     assert not retry.may_renew_again(InvalidAuthToken(), failures=retry.TOKENS_MAX)
     assert not retry.may_renew_again(PermissionDenied(), failures=1)
+
+
+@pytest.mark.parametrize(
+    ("error", "going_on"),
+    [
+        (LOST, "read watch keep-alive"),
+        (etcd.NoLeader(), "read watch keep-alive"),
+        (EtcdError("server closed the stream without sending trailers", etcd.INTERNAL), "read watch keep-alive"),
+        (EtcdError("stream terminated by RST_STREAM with error code: 2", etcd.INTERNAL), "watch keep-alive"),
+        (EtcdError("context canceled", etcd.CANCELED), "read keep-alive"),
+        (errors.closed_error(), ""),
+        (etcd.NotSupportedForLearner(), "write read watch keep-alive"),
+        (etcd.NotSupportedForLearner(code=etcd.FAILED_PRECONDITION), "write read watch keep-alive"),
+        (etcd.AuthOldRevision(), "write read watch keep-alive"),
+        (etcd.RequestTooManyRequests(), "keep-alive"),
+        (etcd.AuthFailed(), ""),
+        (PermissionDenied(), ""),
+    ],
+    ids=str,
+)
+def test_the_table(error: EtcdError, going_on: str) -> None:
+    found = {
+        "write": retry.may_retry(error, repeatable=False, attempts=1, endpoints=3, seconds_left=5),
+        "read": retry.may_retry(error, repeatable=True, attempts=1, endpoints=3, seconds_left=5),
+        "watch": retry.may_resume(error, failures=1, endpoints=3),
+        "keep-alive": retry.may_renew_again(error, failures=1, endpoints=3),
+    }
+    assert [kind for kind, goes_on in found.items() if goes_on] == going_on.split()
+
+
+def test_a_learner_alone_refuses_for_good() -> None:
+    refusal = etcd.NotSupportedForLearner(code=etcd.FAILED_PRECONDITION)
+    assert not retry.may_retry(refusal, repeatable=True, attempts=1, endpoints=1)
+    assert not retry.may_resume(refusal, failures=0, endpoints=1)
+    assert not retry.may_renew_again(refusal, failures=0, endpoints=1)
