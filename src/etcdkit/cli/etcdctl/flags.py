@@ -69,7 +69,10 @@ def _split_list(text: str) -> list[str]:
         return text.split(",")
     import csv
 
-    return next(csv.reader([text]))
+    try:
+        return next(csv.reader([text]))
+    except csv.Error as error:
+        raise GoError(str(error)) from None
 
 
 class FlagSet:

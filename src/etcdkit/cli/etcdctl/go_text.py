@@ -189,6 +189,8 @@ def parse_duration(text: str) -> int:
         if unit not in _UNIT_NANOSECONDS:
             raise GoError(f"time: unknown unit {quote_text(unit)} in duration {quote_text(text)}")
         scale = _UNIT_NANOSECONDS[unit]
+        # int() refuses thousands of digits. Twenty are out of range, and digits after thirty add nothing.
+        whole, fraction = whole.lstrip("0")[:20], fraction[:30]
         total += int(whole or "0") * scale + (int(fraction) * scale // 10 ** len(fraction) if fraction else 0)
     if total > INT64_MAX:
         raise GoError(f"time: invalid duration {quote_text(text)}")

@@ -15,6 +15,7 @@ import sys
 from importlib import import_module
 from typing import Final, NoReturn, Protocol, cast
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.cli.etcdctl.exits import ERROR, OK, Exit
 from etcdkit.cli.etcdctl.flags import FlagError, FlagSet
 from etcdkit.cli.etcdctl.output import die_of_closed_output
@@ -33,6 +34,8 @@ def main() -> int:
     """Run etcdctl with the process's arguments; return the exit code."""
     _die_of_an_interrupt()
     die_of_closed_output()
+    if sys.stdin is None:  # The shell closed it: `etcdctl ... <&-`.
+        sys.stdin = open(os.devnull)  # noqa: SIM115
     try:
         return _run_api(os.environ.pop(API_VARIABLE, ""))
     except ModuleNotFoundError as error:
@@ -40,6 +43,25 @@ def main() -> int:
 
         _print_error(f"Error: {advice_for(error)}\n")
         return ERROR
+    except Exception as error:
+        if "--debug" in sys.argv:
+            raise
+        _print_error(f"Error: {describe(error)}\n")
+        _end(ERROR)
+
+
+def describe(error: BaseException) -> str:
+    """Return one line for a failure that its command has no text for."""
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    if isinstance(error, Exit | EtcdError):
+        return error.text or "failed"
+    if isinstance(error, OSError) and error.strerror:
+        files = " ".join(str(name) for name in (error.filename, error.filename2) if name is not None)
+        return f"{files}{': ' if files else ''}{error.strerror.lower()}"
+    if isinstance(error, UnicodeError):
+        return "string field contains invalid UTF-8"
+    return f"unexpected {type(error).__name__}: {error} (--debug shows where)"
 
 
 def _run_api(api: str) -> int:

@@ -42,5 +42,8 @@ def _dying(stream: TextIO | None) -> TextIO:
         return open(os.devnull, "w")  # noqa: SIM115
     buffer = io.BufferedWriter(_Descriptor(stream.fileno(), "w", closefd=False))
     return io.TextIOWrapper(
-        buffer, encoding=stream.encoding, errors=stream.errors, line_buffering=getattr(stream, "line_buffering", False)
+        buffer,
+        encoding=stream.encoding,
+        errors="surrogateescape",
+        line_buffering=getattr(stream, "line_buffering", False),
     )

@@ -29,7 +29,10 @@ def ask(question: str) -> bytes:
     if sys.stdin.isatty():
         from getpass import getpass
 
-        return os.fsencode(getpass(question, stream=sys.stdout))
+        try:
+            return os.fsencode(getpass(question, stream=sys.stdout))
+        except (EOFError, UnicodeError) as error:
+            raise Exit(BAD_ARGS, f"failed to ask password: {str(error) or 'EOF'}") from None
     sys.stdout.write(question)
     sys.stdout.flush()
     line = sys.stdin.buffer.readline()

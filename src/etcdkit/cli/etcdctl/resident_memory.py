@@ -40,7 +40,7 @@ def read_resident_bytes(text: str, context: ssl.SSLContext | None, *, seconds: f
         answer = exchange(url, HttpMessage("GET", "/metrics"), limits=Limits(until, until, inf), tls=tls)
     except (NoResponse, TimeoutError) as error:
         raise MemoryUnknown(f"fetch error: {error}") from None
-    for line in answer.body.decode("utf-8", "replace").splitlines():
+    for line in answer.body.decode("utf-8", "replace").split("\n"):
         if line.startswith(METRIC + " "):
             return float(line.split()[1])
     raise MemoryUnknown(f"could not find: {METRIC}")

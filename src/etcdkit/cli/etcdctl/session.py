@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_CONNECTION, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.etcdctl.flags import INT, ParsedFlags
 from etcdkit.cli.etcdctl.go_text import GoError
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 
@@ -72,12 +72,12 @@ class Session:
 
     @property
     def command_seconds(self) -> float:
-        return self.flags.seconds("command-timeout")
+        return max(self.flags.seconds("command-timeout"), 0.0)
 
     @property
     def dial_seconds(self) -> float:
         """The dial timeout; 0 means that only gRPC's own limit applies."""
-        return self.flags.seconds("dial-timeout") or DIAL_SECONDS_UNLIMITED
+        return max(self.flags.seconds("dial-timeout"), 0.0) or DIAL_SECONDS_UNLIMITED
 
     @property
     def endpoints(self) -> list[str]:
@@ -219,7 +219,7 @@ class Session:
                 keepalive=make_keepalive(self.flags.seconds("keepalive-time"), self.flags.seconds("keepalive-timeout")),
                 user=user,
                 password=password,
-                request_bytes_max=REQUEST_BYTES_DEFAULT,
+                request_bytes_max=self.flags.integer("max-request-bytes") or REQUEST_BYTES_DEFAULT,
                 report=None if is_quiet else _Reporter(self, named or first, iso_time=iso_time),
             )
         except (EtcdError, ValueError) as error:
@@ -278,6 +278,8 @@ class Session:
             value = self.flags.value(flag.name)
             if isinstance(value, bool):
                 shown = "true" if value else "false"
+            elif flag.kind == INT:
+                shown = str(value)
             elif isinstance(value, int):
                 from etcdkit.cli.etcdctl.go_text import format_duration
 

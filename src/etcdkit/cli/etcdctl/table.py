@@ -32,6 +32,7 @@ GLOBAL_FLAGS: Final = (
     CommandFlag("keepalive-time", DURATION, "2s", "silence after which a server is pinged, at least 10s (0: never)"),
     CommandFlag("keepalive-timeout", DURATION, "6s", "how long to wait for the answer to a ping"),
     CommandFlag("key", STRING, "", "key of the client certificate (file)"),
+    CommandFlag("max-request-bytes", INT, "0", "largest request that is sent (0: 2 MiB)"),
     CommandFlag("password", STRING, "", "password of --user, which then must not carry one"),
     CommandFlag("user", STRING, "", "user[:password]; asks for the password when it is missing"),
     CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),

@@ -66,6 +66,8 @@ class Address:
         self.unix_path = ""
         if text.startswith("unix:"):
             self.unix_path = text.removeprefix("unix:").removeprefix("//")
+            if not self.unix_path:
+                raise ValueError(f"address {text!r}: missing path of the socket")
             return
         host, _, port = text.rpartition(":")
         if ":" not in text or not port or port.endswith("]"):

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import io
+
 import pytest
 
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.lines import split_line
-from etcdkit.cli.etcdctl.command.txn import parse_operation
+from etcdkit.cli.etcdctl.command.txn import _read_operations, parse_operation
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.client.rpc.request import compare
 from etcdkit.pb import rpc_pb2 as rpc
@@ -24,10 +26,19 @@ from etcdkit.pb import rpc_pb2 as rpc
         ("put `b c`", ["put", "`b", "c`"]),
         ('put "" x', ["put", "", "x"]),
         ("", []),
+        ("del a\u3000m", ["del", "a\u3000m"]),
+        ("put\tweight 10\xa0kg\r", ["put", "weight", "10\xa0kg"]),
+        ("put \va\x1c\x85b \u2028", ["put", "\va\x1c\x85b", "\u2028"]),
     ],
 )
 def test_lines_are_split_at_blanks_and_quotes(line: str, words: list[str]) -> None:
     assert words == split_line(line)
+
+
+def test_only_gos_white_space_is_trimmed_from_a_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    """U+001F is white space for Python alone."""
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO("\u3000del a\x1f\r\n\xa0\ndel b\n".encode())))
+    assert _read_operations() == [rpc.DeleteRangeRequest(key=b"a\x1f")]
 
 
 def test_a_bad_escape_ends_the_program() -> None:
@@ -41,6 +52,7 @@ def test_a_bad_escape_ends_the_program() -> None:
     [
         ('mod("k") > "5"', compare("mod", b"k", ">", 5)),
         ("ver(`k`)\t=\t`1` and more", compare("version", b"k", "=", 1)),
+        ('mod("k")\u3000>\xa0"5"', compare("mod", b"k", ">", 5)),
         ('c("a b") != "0"', compare("create", b"a b", "!=", 0)),
         (r'val("k\x00") < "v\n"', compare("value", b"k\x00", "<", b"v\n")),
         ('lease("k") = "ff"', compare("lease", b"k", "=", 255)),

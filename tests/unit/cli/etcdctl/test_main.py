@@ -4,6 +4,13 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from pathlib import Path
+
+import pytest
+
+from etcdkit import Client
+from etcdkit.testing import EtcdServer
+from tests.patience import PATIENCE_SECONDS
 
 
 def imported_by(code: str) -> set[str]:
@@ -44,3 +51,41 @@ def test_a_domain_without_records_is_an_error() -> None:
     )
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr.startswith("Error: dns lookup errors: lookup _etcd-client-ssl._tcp.no..domain: ")
+
+
+def etcdctl(line: str, folder: Path) -> subprocess.CompletedProcess[str]:
+    """Run a line of the shell, which may redirect the input."""
+    command = ["sh", "-c", f'exec "$0" -m etcdkit.cli.etcdctl.main {line}', sys.executable]
+    return subprocess.run(
+        command, cwd=folder, input="", capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False
+    )
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("--endpoints=127.0.0.1 get a", "address '127.0.0.1': missing port in address"),
+        ("--endpoints=127.0.0.1:65536 lock a", "address '127.0.0.1:65536': invalid port"),
+        ("--endpoints=127.0.0.1:\u00b2 watch a", "invalid port"),
+        ("--endpoints=unix: lease keep-alive 1", "missing path of the socket"),
+        ("--endpoints=unix:none put a <&-", "put command needs 1 argument and input from stdin"),
+        ("--endpoints=unix:none put a 0>file", "bad file descriptor"),
+        ("--endpoints=unix:none watch -i 0>file", "error reading watch request line"),
+        (f"--dial-timeout={'9' * 5000}s version", "invalid duration"),
+    ],
+    ids=lambda text: text[:50],
+)
+def test_bad_input_gets_one_line(line: str, text: str, tmp_path: Path) -> None:
+    done = etcdctl(line, tmp_path)
+
+    assert done.returncode != 0 and "Traceback" not in done.stderr
+    assert done.stderr.splitlines()[-1].startswith("Error: ") and text in done.stderr
+
+
+@pytest.mark.slow
+def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Client, tmp_path: Path) -> None:
+    endpoints = f"--endpoints=no-port,:{etcd_server.endpoint.partition(':')[2]}"
+
+    assert etcdctl(f"{endpoints} put a 1", tmp_path).stdout == "OK\n"
+    assert "larger than max (6 vs. 5)" in etcdctl(f"{endpoints} --max-request-bytes=5 put a 2", tmp_path).stderr
+    assert etcd.get("a").text == "1"

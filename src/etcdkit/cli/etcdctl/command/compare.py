@@ -6,8 +6,10 @@ create, m or mod, val or value, lease. Operators: = != > <.
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import Final
 
+from etcdkit.base.white_space import SPACES
 from etcdkit.cli.etcdctl.go_text import GoError, parse_int, quote, unquote
 from etcdkit.client.rpc.request import compare
 from etcdkit.pb import rpc_pb2 as rpc
@@ -24,7 +26,7 @@ _TARGETS: Final = {
     "lease": "lease",
 }
 _OPERATORS: Final = ("=", "!=", ">", "<")
-_BLANKS: Final = " \t\r\v\f"
+_BLANKS: Final = SPACES.replace("\n", "")
 
 
 class CompareError(ValueError):
@@ -73,7 +75,7 @@ class _Scan:
         if not self._text.startswith(")") or self._text[1:2] not in tuple(_BLANKS):
             return False
         self._text = self._text[1:].lstrip(_BLANKS)
-        self.operator = self._text.split()[0] if self._text else ""
+        self.operator = "".join(takewhile(lambda character: character not in SPACES, self._text))
         self._text = self._text[len(self.operator) :]
         if not self.operator or self._text[:1] not in tuple(_BLANKS):
             return False

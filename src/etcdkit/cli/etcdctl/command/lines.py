@@ -2,8 +2,9 @@
 
     put key "a value\\n" 'another one'
 
-Spaces separate words. A word in quotes ends at the closing quote: within "..." Go's escapes are replaced, within '...'
-nothing is. A quote that is never closed is ignored.
+ASCII spaces and tabs separate words; spaces of other scripts are part of a word.
+A word in quotes ends at the closing quote: within "..." Go's escapes are replaced, within '...' nothing is.
+A quote that is never closed is ignored.
 """
 
 from __future__ import annotations
@@ -11,14 +12,15 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from etcdkit.base.white_space import REGEXP_SPACES
 from etcdkit.cli.etcdctl.exits import INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.go_text import GoError, unquote
 
 _WORD: Final = re.compile(
-    r"""
+    rf"""
       "(?P<escaped>(?:[^"\\]|\\.)*)"      # read as a Go string literal
     | '(?P<literal>[^']*)'                # as it is
-    | (?P<bare>[^\s"']\S*)
+    | (?P<bare>[^{REGEXP_SPACES}"'][^{REGEXP_SPACES}]*)
     """,
     re.VERBOSE,
 )

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.white_space import SPACES
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import GoError, parse_uint
 from etcdkit.cli.etcdctl.session import Session
@@ -77,7 +78,7 @@ def _ask(session: Session, call: Callable[[RpcClient], Answer], peer_urls: list[
 
         try:
             for url in peer_urls:
-                check_url(url.strip())
+                check_url(url.strip(SPACES))
         except UrlError as error:
             raise Exit(ERROR, str(error)) from None
     try:

@@ -14,6 +14,7 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.white_space import SPACES
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.delete import parse_delete
 from etcdkit.cli.etcdctl.command.get import parse_get
@@ -69,7 +70,7 @@ def _read_line() -> str:
     line = sys.stdin.buffer.readline()
     if not line.endswith(b"\n"):
         raise Exit(INVALID_INPUT, "EOF")
-    return line.decode("utf-8", "surrogateescape").strip()
+    return line.decode("utf-8", "surrogateescape").strip(SPACES)
 
 
 def _parse_compare_line(line: str) -> rpc.Compare:

@@ -63,7 +63,10 @@ def _read_lines(loop: asyncio.AbstractEventLoop) -> asyncio.Queue[bytes]:
     def read() -> None:
         raw = b"\n"
         while raw.endswith(b"\n"):
-            raw = sys.stdin.buffer.readline()
+            try:
+                raw = sys.stdin.buffer.readline()
+            except OSError:
+                raw = b""  # reported as the end of the input
             try:
                 loop.call_soon_threadsafe(lines.put_nowait, raw)
             except RuntimeError:

@@ -78,7 +78,7 @@ def _centre(text: str, width: int) -> str:
 
 def wrap(text: str) -> list[str]:
     """Wrap a text between words; no line is longer than CELL_COLUMNS_MAX or the longest word, whichever is longer."""
-    words = text.split()
+    words = [word for word in text.replace("\n", " ").split(" ") if word]
     if not words:
         return [""]
     if text[-1] == " ":
