@@ -95,7 +95,6 @@ class HttpServer:
             ws_per_message_deflate=False,
             lifespan="off",
             log_config=None,
-            access_log=False,
             server_header=False,
             timeout_keep_alive=KEEP_ALIVE_SECONDS,
         )
@@ -177,6 +176,8 @@ class GuardedHttp(HttpToolsProtocol):
 
     def __init__(self, server: HttpServer, config: Config, state: ServerState, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(config=config, server_state=state, app_state={}, _loop=loop)
+        # Not by Config(access_log=False), which empties the logger of a host program that uses uvicorn, too.
+        self.access_log = False
         self._server = server
         self._in_head = True
         self._is_between_requests = True
