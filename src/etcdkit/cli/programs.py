@@ -1,4 +1,4 @@
-"""The programs that need the libraries of a server. `pip install etcdkit` leaves these libraries out.
+"""The programs that need the libraries of a server. `pip install .` leaves these libraries out.
 
 Without them `etcd` and `etcdutl` say in one line what to install, and so do the few commands of `etcdctl` that work on
 files of a server. A member and its client share one package, so this is the only difference between the two installs.
@@ -10,7 +10,8 @@ import sys
 from importlib.util import find_spec
 from typing import Final, NoReturn
 
-INSTALL: Final = "pip install 'etcdkit[server]'"
+# From a checkout: a package of this name in a registry would be somebody else's.
+INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
 # The modules that the extra `server` in pyproject.toml brings.
 SERVER_LIBRARIES: Final = (
     "bcrypt",

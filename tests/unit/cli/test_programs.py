@@ -106,7 +106,9 @@ def test_the_extra_has_the_libraries_that_are_looked_for() -> None:
 def test_the_programs_of_a_server_say_what_to_install(run: Run, program: str) -> None:
     done = run(f"from etcdkit.cli.programs import {program}; {program}()", "--version")
     assert (done.returncode, done.stdout) == (1, "")
-    assert done.stderr == f"{program} needs the libraries of a server: pip install 'etcdkit[server]'\n"
+    assert (
+        done.stderr == f"{program} needs the libraries of a server: pip install '.[server]' in a checkout of etcdkit\n"
+    )
 
 
 def test_other_missing_modules_are_bugs() -> None:

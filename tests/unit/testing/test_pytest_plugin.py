@@ -79,7 +79,10 @@ def test_it(etcd):
 def test_one_line_says_what_to_install(tmp_path: Path) -> None:
     done = run_pytest(tmp_path, WITHOUT_LIBRARIES)
 
-    assert done.stdout.count("\netcd needs the libraries of a server: pip install 'etcdkit[server]'\n") == 1
+    assert (
+        done.stdout.count("\netcd needs the libraries of a server: pip install '.[server]' in a checkout of etcdkit\n")
+        == 1
+    )
     assert "lmdb" not in done.stdout
 
 
