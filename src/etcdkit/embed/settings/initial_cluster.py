@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from etcdkit.base.white_space import SPACES
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import UrlError, parse_urls
@@ -22,7 +23,7 @@ def parse_initial_cluster(text: str) -> dict[str, tuple[str, ...]]:
     urls: dict[str, list[str]] = {}
     for item in filter(None, text.split(",")):
         name, _, url = item.partition("=")
-        urls.setdefault(name.strip(), []).append(url.strip())
+        urls.setdefault(name.strip(SPACES), []).append(url.strip(SPACES))
     try:
         return {name: parse_urls(",".join(items)) for name, items in urls.items()}
     except UrlError as error:

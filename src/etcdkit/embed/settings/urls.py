@@ -15,6 +15,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from etcdkit.base.socket_name import certificate_name
+from etcdkit.base.white_space import SPACES
 
 SCHEMES: Final = ("http", "https", "unix", "unixs")
 SOCKET_SCHEMES: Final = ("unix", "unixs")
@@ -71,7 +72,7 @@ def read_urls(texts: Sequence[str]) -> tuple[str, ...]:
     """Return a member's URLs in their stored form: sorted, with duplicates."""
     if not texts:
         raise UrlError("no valid URLs given")
-    items = [text.strip() for text in texts]
+    items = [text.strip(SPACES) for text in texts]
     for item in items:
         check_url(item)
     return tuple(sorted(_with_lower_scheme(item) for item in items))

@@ -97,7 +97,7 @@ def _parse_endpoint(text: str) -> GatewayEndpoint:
     try:
         host, port = split_host_port(address)
         target = SrvTarget(host, int(port))
-        if not port.isdigit() or target.port > PORT_MAX:
+        if not (port.isascii() and port.isdigit()) or target.port > PORT_MAX:
             raise ValueError
     except ValueError:
         raise WrongAddress(f'error parsing endpoint "{address}"') from None

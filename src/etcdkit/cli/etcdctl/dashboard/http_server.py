@@ -69,7 +69,7 @@ class _Handler(BaseHTTPRequestHandler):
         request = DashboardRequest(self.command, self.path.partition("?")[0], headers, b"", is_secure=False)
         reply = self.server.dashboard.refuse(request)
         length = headers.get("content-length", "0")
-        is_too_long = not length.isdigit() or int(length) > BODY_BYTES_MAX or "transfer-encoding" in headers
+        is_too_long = not length.isdecimal() or int(length) > BODY_BYTES_MAX or "transfer-encoding" in headers
         if reply is not None or is_too_long:
             self.close_connection = True  # the body was not read
             self._send(reply or Reply(413, {}, b""))
