@@ -293,7 +293,10 @@ class Channel:
         self._session = None
         for session in self._endpoint.sessions() if self._endpoint is not None else ():
             session.flush()
-            session.close()
+            if self._ssl_context is None:
+                session.close()
+            else:  # An orderly end of TLS waits for the server, and the socket would leak if the loop ends first.
+                session.abort("the client was closed")
 
     def drop_if_idle(self) -> None:
         """Drop the connection unless calls are open. It needs no answer, for which a loop that ends has no time."""
