@@ -82,14 +82,22 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.auth import AsyncAuth as AsyncAuth
     from etcdkit.client.aio.client import AsyncClient as AsyncClient
     from etcdkit.client.aio.cluster import AsyncCluster as AsyncCluster
+    from etcdkit.client.aio.jobs import AsyncJob as AsyncJob
+    from etcdkit.client.aio.jobs import AsyncJobQueue as AsyncJobQueue
     from etcdkit.client.aio.lease import AsyncLease as AsyncLease
     from etcdkit.client.aio.lock import AsyncElection as AsyncElection
     from etcdkit.client.aio.lock import AsyncLeadership as AsyncLeadership
     from etcdkit.client.aio.lock import AsyncLock as AsyncLock
     from etcdkit.client.aio.maintenance import AsyncMaintenance as AsyncMaintenance
     from etcdkit.client.aio.mirror import AsyncMirror as AsyncMirror
+    from etcdkit.client.aio.registration import AsyncRegistration as AsyncRegistration
+    from etcdkit.client.aio.semaphore import AsyncSemaphore as AsyncSemaphore
+    from etcdkit.client.aio.semaphore import AsyncSlot as AsyncSlot
+    from etcdkit.client.aio.stm import AsyncStm as AsyncStm
     from etcdkit.client.aio.txn import AsyncTxn as AsyncTxn
     from etcdkit.client.aio.watch import AsyncWatch as AsyncWatch
+    from etcdkit.client.errors import Closed as Closed
+    from etcdkit.client.errors import Conflict as Conflict
     from etcdkit.client.errors import LeaseLost as LeaseLost
     from etcdkit.client.errors import Unreachable as Unreachable
     from etcdkit.client.operations import Condition as Condition
@@ -107,23 +115,32 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.auth import Auth as Auth
     from etcdkit.client.sync.client import Client as Client
     from etcdkit.client.sync.cluster import Cluster as Cluster
+    from etcdkit.client.sync.jobs import Job as Job
+    from etcdkit.client.sync.jobs import JobQueue as JobQueue
     from etcdkit.client.sync.lease import Lease as Lease
     from etcdkit.client.sync.lock import Election as Election
     from etcdkit.client.sync.lock import Leadership as Leadership
     from etcdkit.client.sync.lock import Lock as Lock
     from etcdkit.client.sync.maintenance import Maintenance as Maintenance
     from etcdkit.client.sync.mirror import Mirror as Mirror
+    from etcdkit.client.sync.registration import Registration as Registration
+    from etcdkit.client.sync.semaphore import Semaphore as Semaphore
+    from etcdkit.client.sync.semaphore import Slot as Slot
+    from etcdkit.client.sync.stm import Stm as Stm
     from etcdkit.client.sync.txn import Txn as Txn
     from etcdkit.client.sync.watch import Watch as Watch
     from etcdkit.client.values import Alarm as Alarm
     from etcdkit.client.values import Event as Event
     from etcdkit.client.values import KeyValue as KeyValue
     from etcdkit.client.values import Member as Member
+    from etcdkit.client.values import Order as Order
     from etcdkit.client.values import Permission as Permission
     from etcdkit.client.values import PermissionKind as PermissionKind
     from etcdkit.client.values import Status as Status
     from etcdkit.embed.etcd import Etcd as Etcd
     from etcdkit.embed.settings.config import Config as Config
+
+    __version__: str
 
 # Loaded at first use, so that `import etcdkit` costs nothing: module, and names in it.
 _NAMES = {
@@ -142,24 +159,32 @@ _NAMES = {
     "client.aio.auth": "AsyncAuth",
     "client.aio.client": "AsyncClient",
     "client.aio.cluster": "AsyncCluster",
+    "client.aio.jobs": "AsyncJob AsyncJobQueue",
     "client.aio.lease": "AsyncLease",
     "client.aio.lock": "AsyncElection AsyncLeadership AsyncLock",
     "client.aio.maintenance": "AsyncMaintenance",
     "client.aio.mirror": "AsyncMirror",
+    "client.aio.registration": "AsyncRegistration",
+    "client.aio.semaphore": "AsyncSemaphore AsyncSlot",
+    "client.aio.stm": "AsyncStm",
     "client.aio.txn": "AsyncTxn",
     "client.aio.watch": "AsyncWatch",
-    "client.errors": "LeaseLost Unreachable",
+    "client.errors": "Closed Conflict LeaseLost Unreachable",
     "client.operations": "Condition Operation TxnResult create delete exists get missing mod put value version",
     "client.sync.auth": "Auth",
     "client.sync.client": "Client",
     "client.sync.cluster": "Cluster",
+    "client.sync.jobs": "Job JobQueue",
     "client.sync.lease": "Lease",
     "client.sync.lock": "Election Leadership Lock",
     "client.sync.maintenance": "Maintenance",
     "client.sync.mirror": "Mirror",
+    "client.sync.registration": "Registration",
+    "client.sync.semaphore": "Semaphore Slot",
+    "client.sync.stm": "Stm",
     "client.sync.txn": "Txn",
     "client.sync.watch": "Watch",
-    "client.values": "Alarm Event KeyValue Member Permission PermissionKind Status",
+    "client.values": "Alarm Event KeyValue Member Order Permission PermissionKind Status",
     "embed.etcd": "Etcd",
     "embed.settings.config": "Config",
 }
@@ -169,6 +194,8 @@ __all__ = [name for name, module in _PLACES.items() if not module.startswith("em
 
 
 def __getattr__(name: str) -> object:
+    if name == "__version__":  # of this package; that of etcd, which members report, is in `base.version`
+        return import_module("importlib.metadata").version(__name__)
     if name not in _PLACES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)

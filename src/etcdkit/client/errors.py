@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.errors import CANCELED, UNAVAILABLE, EtcdError
+from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.errors import CANCELED_TEXT, DEADLINE_TEXT, RPC_PREFIX
 
 _UNCLEAR_TEXTS: Final = (DEADLINE_TEXT, CANCELED_TEXT, RPC_PREFIX, "latest balancer error", "connection error")
@@ -18,7 +18,7 @@ class Unreachable(EtcdError):
 
 
 class LeaseLost(EtcdError):
-    """The lease of a lock or a candidate ended while it waited."""
+    """The lease of a lock, a candidate or a job has ended, or its key was deleted."""
 
     code = UNAVAILABLE
     text = "the lease was lost while waiting"
@@ -29,6 +29,13 @@ class Closed(EtcdError):
 
     code = CANCELED
     text = "the watch is closed"
+
+
+class Conflict(EtcdError):
+    """`update` or `transact` gave up: other writers came first each time. Nothing was written."""
+
+    code = ABORTED
+    text = "the keys were changed by others at each attempt"
 
 
 def explain(error: EtcdError) -> EtcdError:

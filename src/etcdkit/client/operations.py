@@ -34,6 +34,18 @@ class Condition:
         raise TypeError("a condition is checked by the cluster: pass it to when(...)")
 
 
+class IsHeld(Condition):
+    """True while the key of a holder exists. `key` has its namespace, so that any client can check it."""
+
+    __slots__ = ()
+
+    def __init__(self, key: bytes, revision: int) -> None:
+        super().__init__(create(key), "=", revision)
+
+    def build(self, space: Space) -> rpc.Compare:
+        return super().build(Space())
+
+
 class Field:
     """A field of a key, to be compared with == != < or >."""
 

@@ -58,6 +58,18 @@ class Space:
             end = prefix_end(self.namespace) if to_bytes(range_end) == ZERO_BYTE else self.key(range_end)
         return first or ZERO_BYTE, end  # no key is empty: the smallest one is a zero byte
 
+    def find_between(self, prefix: Text, start: Text | None, end: Text | None) -> tuple[bytes, bytes] | None:
+        """Return the range of the keys with `prefix` from `start` on and before `end`; None if there can be none."""
+        first, after = self.prefix(prefix)
+        if start is not None:
+            first = max(first, self.key(start))
+        if end is not None:
+            bound = self.key(end)
+            if bound <= first:
+                return None
+            after = bound if after == ZERO_BYTE else min(after, bound)
+        return (first, after) if after == ZERO_BYTE or first < after else None
+
     def kv(self, found: kv_pb2.KeyValue) -> KeyValue:
         return KeyValue(
             found.key[len(self.namespace) :],

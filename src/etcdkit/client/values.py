@@ -6,6 +6,8 @@ from typing import Literal, NamedTuple
 
 # What a role may do with keys.
 PermissionKind = Literal["READ", "WRITE", "READWRITE"]
+# By what `scan` sorts.
+Order = Literal["key", "create", "mod", "version", "value"]
 
 
 class KeyValue(NamedTuple):

@@ -9,6 +9,7 @@ import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.sync import lease as module
+from etcdkit.client.sync import runtime
 from etcdkit.client.sync.lease import Lease
 from etcdkit.pb.rpc_pb2 import LeaseGrantResponse, LeaseKeepAliveResponse
 
@@ -22,25 +23,27 @@ class Cluster:
         self.now = 100.0
         self.cut_from = self.cut_until = 0.0
         self.renewed_at: list[float] = []
+        self.answer_seconds = 0.0
         self.pauses: list[float] = []
-        self.rpc = SimpleNamespace(open_stream=self.open_stream)
+        self.rpc = SimpleNamespace(lease=SimpleNamespace(renewal=lambda number: self))
         monkeypatch.setattr(module, "monotonic", lambda: self.now)
         monkeypatch.setattr(module, "Background", lambda work, name: SimpleNamespace(stop=lambda: None))
-        monkeypatch.setattr(module, "read_message", lambda stream, seconds: self.read())
+        monkeypatch.setattr(runtime, "monotonic", lambda: self.now)
         self.lease = Lease(self, TTL)  # type: ignore[arg-type]
         self.lease.__enter__()
 
     def call(self, target: Any, request: Any) -> LeaseGrantResponse:
         return LeaseGrantResponse(ID=7, TTL=TTL)
 
-    def open_stream(self, path: bytes, deadline: float) -> Any:
-        return SimpleNamespace(write=lambda message: None, cancel=lambda: None)
+    def close(self) -> None:
+        pass
 
-    def read(self) -> bytes:
+    def renew(self, seconds: float) -> LeaseKeepAliveResponse:
         if self.cut_from <= self.now < self.cut_until:
             raise EtcdError("gone", UNAVAILABLE)
         self.renewed_at.append(self.now)
-        return LeaseKeepAliveResponse(ID=7, TTL=TTL).SerializeToString()
+        self.now += self.answer_seconds
+        return LeaseKeepAliveResponse(ID=7, TTL=TTL)
 
     def run(self, seconds: float) -> None:
         """Let the background renew the lease for so long."""
@@ -51,7 +54,7 @@ class Cluster:
             self.now += pause
             return self.now > until
 
-        self.lease._renew(SimpleNamespace(wait_for=wait_for))  # type: ignore[arg-type]
+        self.lease._renew(SimpleNamespace(wait_for=wait_for, is_set=lambda: self.now > until))  # type: ignore[arg-type]
 
 
 def test_a_lease_is_renewed_after_a_third_of_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -75,3 +78,18 @@ def test_a_member_that_comes_back_in_time_saves_the_lease(monkeypatch: pytest.Mo
     cluster.cut_from, cluster.cut_until = 101, 108
     cluster.run(20)
     assert not cluster.lease.lost.is_set()
+
+
+def test_a_slow_answer_does_not_delay_the_next_renewal(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = Cluster(monkeypatch)
+    cluster.answer_seconds = 2
+    cluster.run(10)
+    assert cluster.renewed_at == [103, 106, 109]
+
+
+def test_a_holder_that_was_paused_knows_before_the_background_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = Cluster(monkeypatch)
+    cluster.now += TTL - 1
+    assert not cluster.lease.lost.is_set()
+    cluster.now += 1
+    assert cluster.lease.lost.is_set()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import tomllib
 
 import etcdkit
 from etcdkit.base.errors import EtcdError
+from tests.reference import REPOSITORY
 from tools.site_pages import public_names
 
 
@@ -25,3 +27,7 @@ def test_the_package_alone_loads_nothing() -> None:
     code = "import sys, etcdkit; print(*[name for name in sys.modules if name.startswith('etcdkit')])"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["etcdkit"]
+
+
+def test_the_version_is_that_of_the_package() -> None:
+    assert etcdkit.__version__ == tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["version"]

@@ -10,36 +10,42 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
+from etcdkit.client.aio.jobs import AsyncJobQueue
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.lock import AsyncElection, AsyncLock
 from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
-from etcdkit.client.aio.runtime import AsyncConnections
+from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, sorted_range
+from etcdkit.client.aio.registration import AsyncRegistration
+from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value
+from etcdkit.client.aio.semaphore import AsyncSemaphore
+from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.errors import explain
 from etcdkit.client.operations import lease_id
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes
-from etcdkit.client.values import KeyValue
+from etcdkit.client.values import Event, KeyValue, Order
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.aio import AsyncRpcClient
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
-
-PAGE_KEYS = 1_000
+    from etcdkit.pb.rpc_pb2 import PutRequest
 
 
 class AsyncClient:
@@ -61,7 +67,7 @@ class AsyncClient:
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
 
         `ca`, `cert`, `key`: PEM files for TLS. `namespace` is put before all keys, and is not shown. `timeout`: seconds
-        for each request with all its repetitions; None: no limit.
+        for each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
         """
         options = make_options(
             endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
@@ -79,7 +85,9 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """End all watches, and close the connections. A later request opens them again.
+        """End all watches, mirrors and waits, and close the connections. A later request opens them again.
+
+        Leases, locks and registrations go on until their own blocks end.
 
         ```python
         await client.close()
@@ -89,7 +97,9 @@ class AsyncClient:
 
     # -- keys
 
-    async def get(self, key: Text, *, revision: int = 0, serializable: bool = False) -> KeyValue | None:
+    async def get(
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: float | None = USE_DEFAULT
+    ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
         ```python
@@ -100,26 +110,51 @@ class AsyncClient:
         `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
         """
         request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
-        answer = await self.call(method.KV_RANGE, request)
+        answer = await self.call(method.KV_RANGE, request, timeout=timeout)
         return self.space.kv(answer.kvs[0]) if answer.kvs else None
 
     async def scan(
-        self, prefix: Text = "", *, revision: int = 0, keys_only: bool = False, page: int = PAGE_KEYS
+        self,
+        prefix: Text = "",
+        *,
+        start: Text | None = None,
+        end: Text | None = None,
+        limit: int | None = None,
+        order: Order = "key",
+        reverse: bool = False,
+        revision: int = 0,
+        keys_only: bool = False,
+        page: int = PAGE_KEYS,
+        timeout: float | None = USE_DEFAULT,
     ) -> AsyncIterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
         ```python
         async for found in client.scan("users/"):
             print(found.name, found.text)
+        async for found in client.scan("users/", order="mod", reverse=True, limit=3):
+            print("changed lately:", found.name)
         ```
 
-        They are read in pages of so many keys. Raise Compacted if the revision is removed meanwhile.
+        `start`, `end`: only the keys from `start` on and before `end`; both are whole keys. `order`: by "key", by the
+        revision of "create" or "mod", by "version" or by "value". With `keys_only`, etcd 3.7 also leaves out `lease`.
+
+        In the order of keys they are read in pages of so many keys; in other orders with one request. Raise Compacted
+        if the revision is removed meanwhile.
         """
-        async for answer in self._pages(prefix, revision, keys_only, page):
+        request = sorted_range(order, reverse=reverse)
+        if limit is not None and limit < 0:
+            raise ValueError(f"limit is a number of keys, or None for all; not {limit}")
+        bounds = self.space.find_between(prefix, start, end)
+        if bounds is None or limit == 0:
+            return
+        request.key, request.range_end = bounds
+        request.revision, request.keys_only = revision, keys_only
+        async for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
             for kv in answer.kvs:
                 yield self.space.kv(kv)
 
-    async def read_all(self, prefix: Text = "") -> tuple[int, list[KeyValue]]:
+    async def read_all(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -129,12 +164,13 @@ class AsyncClient:
         """
         revision = 0
         found: list[KeyValue] = []
-        async for answer in self._pages(prefix, 0, False, PAGE_KEYS):
+        first, end = self.space.prefix(prefix)
+        async for answer in read_pages(self, rpc.RangeRequest(key=first, range_end=end), timeout=timeout):
             revision = revision or answer.header.revision
             found += map(self.space.kv, answer.kvs)
         return revision, found
 
-    async def count(self, prefix: Text = "") -> int:
+    async def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -142,10 +178,13 @@ class AsyncClient:
         ```
         """
         first, end = self.space.prefix(prefix)
-        answer = await self.call(method.KV_RANGE, rpc.RangeRequest(key=first, range_end=end, count_only=True))
+        request = rpc.RangeRequest(key=first, range_end=end, count_only=True)
+        answer = await self.call(method.KV_RANGE, request, timeout=timeout)
         return answer.count
 
-    async def put(self, key: Text, value: Text, *, lease: AsyncLease | int = 0) -> int:
+    async def put(
+        self, key: Text, value: Text, *, lease: AsyncLease | int = 0, timeout: float | None = USE_DEFAULT
+    ) -> int:
         """Write a key; return the revision of the write.
 
         ```python
@@ -153,10 +192,12 @@ class AsyncClient:
         ```
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        answer = await self.call(method.KV_PUT, request)
+        answer = await self.call(method.KV_PUT, request, timeout=timeout)
         return answer.header.revision
 
-    async def put_new(self, key: Text, value: Text, *, lease: AsyncLease | int = 0) -> int | None:
+    async def put_new(
+        self, key: Text, value: Text, *, lease: AsyncLease | int = 0, timeout: float | None = USE_DEFAULT
+    ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists.
 
         ```python
@@ -164,9 +205,10 @@ class AsyncClient:
             print("the name is taken")
         ```
         """
-        return await self._put_if("create", self.space.key(key), 0, to_bytes(value), lease_id(lease))
+        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
+        return await self._put_if("create", 0, request, timeout)
 
-    async def replace(self, found: KeyValue, value: Text) -> int | None:
+    async def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -174,20 +216,60 @@ class AsyncClient:
         if found is not None and await client.replace(found, "13") is None:
             print("another client has changed the price")
         ```
-        """
-        return await self._put_if("mod", self.space.key(found.key), found.mod_revision, to_bytes(value), found.lease)
 
-    async def delete(self, key: Text) -> bool:
+        The key keeps its lease.
+        """
+        request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
+        # An answer without values may lack the lease: then the cluster must keep the one that it knows.
+        request.ignore_lease = found.mod_revision > 0 and not found.lease
+        return await self._put_if("mod", found.mod_revision, request, timeout)
+
+    async def update(
+        self, key: Text, change: Callable[[KeyValue | None], AsyncOutcome[Text]], *, timeout: float | None = USE_DEFAULT
+    ) -> KeyValue:
+        """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
+
+        ```python
+        counter = await client.update("counter", lambda old: str(int(old.text) + 1 if old else 1))
+        ```
+
+        If another client writes the key in between, `change` is called again, so it must have no other effects. The key
+        keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        """
+        return await update_key(self, key, change, timeout)
+
+    async def transact(
+        self, work: Callable[[AsyncStm], AsyncOutcome[Value]], *, timeout: float | None = USE_DEFAULT
+    ) -> Value:
+        """Run a function that reads and writes any keys as one transaction; return its result.
+
+        ```python
+        async def swap(stm):
+            a, b = await stm.get("a"), await stm.get("b")
+            stm.put("a", b.value if b else "")
+            stm.put("b", a.value if a else "")
+
+
+        await client.transact(swap)
+        ```
+
+        If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
+        raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        """
+        return await run_transaction(self, work, timeout)
+
+    async def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
         existed = await client.delete("price")
         ```
         """
-        answer = await self.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=self.space.key(key)))
+        request = rpc.DeleteRangeRequest(key=self.space.key(key))
+        answer = await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    async def delete_prefix(self, prefix: Text) -> int:
+    async def delete_prefix(self, prefix: Text, *, timeout: float | None = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -195,7 +277,8 @@ class AsyncClient:
         ```
         """
         first, end = self.space.prefix(prefix)
-        answer = await self.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=first, range_end=end))
+        request = rpc.DeleteRangeRequest(key=first, range_end=end)
+        answer = await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted
 
     def txn(self) -> AsyncTxn:
@@ -206,6 +289,54 @@ class AsyncClient:
         ```
         """
         return AsyncTxn(self)
+
+    # -- leases without a block
+
+    async def grant_lease(self, ttl: int, *, timeout: float | None = USE_DEFAULT) -> int:
+        """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
+
+        ```python
+        session = await client.grant_lease(60)
+        await client.put("sessions/anna", "logged in", lease=session)
+        ```
+        """
+        return (await self.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl), timeout=timeout)).ID
+
+    async def renew_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int:
+        """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
+
+        ```python
+        await client.renew_lease(session)
+        ```
+        """
+        try:
+            return (await self.rpc.lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+        except EtcdError as error:
+            raise explain(error) from None
+
+    async def lease_time_left(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int | None:
+        """Return the whole seconds that a lease has left; None if it has ended.
+
+        ```python
+        seconds = await client.lease_time_left(session)
+        ```
+        """
+        request = rpc.LeaseTimeToLiveRequest(ID=lease_id(lease))
+        answer = await self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
+        return answer.TTL if answer.TTL >= 0 else None
+
+    async def revoke_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> None:
+        """End a lease now, and delete its keys. It may have ended already.
+
+        ```python
+        await client.revoke_lease(session)
+        ```
+        """
+        request = rpc.LeaseRevokeRequest(ID=lease_id(lease))
+        if not isinstance(lease, int):
+            lease.lost.set()
+        with suppress(LeaseNotFound):
+            await self.call(method.LEASE_REVOKE, request, timeout=timeout)
 
     # -- what lasts
 
@@ -248,6 +379,16 @@ class AsyncClient:
         """
         return AsyncLock(self, name, ttl, timeout)
 
+    def semaphore(self, name: Text, limit: int, *, ttl: int = 10, timeout: float | None = None) -> AsyncSemaphore:
+        """Return a lock for up to `limit` holders at a time.
+
+        ```python
+        async with client.semaphore("downloads", 3):
+            print("at most two others are here")
+        ```
+        """
+        return AsyncSemaphore(self, name, limit, ttl, timeout)
+
     def election(self, name: Text) -> AsyncElection:
         """Return an election.
 
@@ -258,29 +399,41 @@ class AsyncClient:
         """
         return AsyncElection(self, name)
 
-    def mirror(self, prefix: Text) -> AsyncMirror:
+    def register(self, key: Text, value: Text, *, ttl: int = 10) -> AsyncRegistration:
+        """Return a key that exists while its block runs. It is written again if it was lost.
+
+        ```python
+        async with client.register("services/web/a", "10.0.0.7:8080", ttl=10):
+            print("clients find this server")
+        ```
+        """
+        return AsyncRegistration(self, key, value, ttl)
+
+    def queue(self, name: Text, *, ttl: int = 10) -> AsyncJobQueue:
+        """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
+
+        ```python
+        queue = client.queue("jobs")
+        await queue.put("resize cat.png")
+        async with queue.take() as job:
+            print(job.text)
+        ```
+        """
+        return AsyncJobQueue(self, name, ttl)
+
+    def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> AsyncMirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
 
         ```python
         async with client.mirror("config/") as config:
             print(config["timeout"].text)
         ```
+
+        `on_change` is called in the background with the changes of each transaction, after the mirror has taken them.
         """
-        return AsyncMirror(self, prefix)
+        return AsyncMirror(self, prefix, on_change)
 
     # -- below
-
-    async def _pages(self, prefix: Text, revision: int, keys_only: bool, page: int) -> AsyncIterator[rpc.RangeResponse]:
-        """Yield the answers for all keys with a prefix, at one revision."""
-        first, end = self.space.prefix(prefix)
-        request = rpc.RangeRequest(key=first, range_end=end, revision=revision, keys_only=keys_only, limit=page)
-        while True:
-            answer = await self.call(method.KV_RANGE, request)
-            yield answer
-            if not answer.more:
-                return
-            request.key = answer.kvs[-1].key + b"\0"
-            request.revision = request.revision or answer.header.revision
 
     def open_watch(self, request: rpc.WatchCreateRequest) -> AsyncWatcher:
         """Return a watch like those of `client.rpc`, which ends when this client is closed.
@@ -299,7 +452,9 @@ class AsyncClient:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
         return self._connections.current()
 
-    async def call(self, target: Method[Answer], request: Message, endpoint: str = "") -> Answer:
+    async def call(
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+    ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
         ```python
@@ -310,12 +465,11 @@ class AsyncClient:
         ```
         """
         try:
-            return await self._connections.current((endpoint,) if endpoint else ()).call(target, request)
+            return await self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:
             raise explain(error) from None
 
-    async def _put_if(self, field: str, key: bytes, revision: int, value: bytes, lease: int) -> int | None:
-        condition = compare(field, key, "=", revision)
-        request = txn_request([condition], [rpc.PutRequest(key=key, value=value, lease=lease)])
-        answer = await self.call(method.KV_TXN, request)
+    async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
+        request = txn_request([compare(field, put.key, "=", revision)], [put])
+        answer = await self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

@@ -5,18 +5,21 @@ They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of
 
 from __future__ import annotations
 
+import os
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Self
 
-from etcdkit.base.errors import EtcdError
-from etcdkit.client.aio.lease import AsyncLease
-from etcdkit.client.aio.runtime import AsyncFlag
-from etcdkit.client.aio.waiting import AsyncWaitingCalls
-from etcdkit.client.errors import LeaseLost, explain
+from etcdkit.client.aio.hold import AsyncHold
+from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.aio.turns import AsyncTurns
+from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWaitingCalls
+from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.errors import LeaseLost
+from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.queue import Place, Queue
-from etcdkit.client.rpc.request import compare, put_request, txn_request
+from etcdkit.client.rpc.queue import Queue
+from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
 
@@ -24,13 +27,46 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
 
 
+class AsyncLockHold(AsyncHold):
+    """The first place in the queue of a lock or an election."""
+
+    def __init__(self, client: AsyncClient, name: bytes, ttl: int, value: bytes) -> None:
+        super().__init__(client, ttl)
+        self._name = name
+        self._value = value
+        self._timeout: float | None = None
+
+    async def _take(self) -> tuple[bytes, int]:
+        queue = Queue(AsyncWaitingCalls(self._client, self._lease, self._timeout), self._name)
+        place = await queue.enter(self._lease.id, self._value)
+        if await queue.wait_turn(place) is None:
+            raise LeaseLost
+        return place.key, place.revision
+
+
+def wait_seconds(blocking: bool, timeout: float | None, default: float | None) -> float | None:
+    """Return how long `acquire` waits, with the arguments of Python's own locks. None: no limit."""
+    is_given = timeout is not None and timeout != -1
+    if not blocking:
+        if is_given:
+            raise ValueError("a call that does not block takes no timeout")
+        return 0.0
+    if timeout is not None and is_given and timeout < 0:
+        raise ValueError(f"timeout is a number of seconds, not {timeout}")
+    return timeout if is_given else default
+
+
 class AsyncLock:
     """An exclusive lock for the time of a block, which begins as soon as the lock is free.
 
     ```python
     async with client.lock("job", ttl=10) as lock:
-        print("send this number with each write:", lock.revision)
+        await client.txn().when(lock.is_held).then(put("total", "7")).commit()
+        print("send this number with each write elsewhere:", lock.revision)
     ```
+
+    As with Python's own locks, one object can be used again and shared, and it is not reentrant. `revision`, `lost`
+    and `is_held` are those of its present or last holder.
 
     `revision` grows from holder to holder: a storage that refuses smaller numbers is safe from a holder that
     was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
@@ -38,39 +74,111 @@ class AsyncLock:
 
     def __init__(self, client: AsyncClient, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
         self._client = client
-        self._lease = AsyncLease(client, ttl)
         self._name = client.space.key(name)
+        self._ttl = ttl
         self._timeout = timeout
         self._value = to_bytes(value)
-        self._place: Place | None = None
+        self._hold = self._new_hold()
+        self._is_fresh = True  # `_hold` has not begun; its `lost` may have been handed out already
+        self._pid = os.getpid()
+        self._turns = AsyncTurns()  # taken from before `_hold` begins until after its end
+        self._is_locked = False
+        self._block_caller: object = None  # the thread or task that is in the block
+        self._is_inherited = False  # the parent of this process held it at the fork
 
     @property
     def lost(self) -> AsyncFlag:
         """Is set when another client may hold the lock: `lock.lost.is_set()`."""
-        return self._lease.lost
+        return self._hold.lost
 
     @property
     def revision(self) -> int:
         """The fencing token: a number that is larger than that of each earlier holder."""
-        assert self._place is not None, "the block has not begun"
-        return self._place.revision
+        return self._hold.revision
+
+    @property
+    def is_held(self) -> Condition:
+        """The condition for `txn().when(...)` that the lock is still held when the cluster carries out the writes."""
+        return self._hold.is_held
 
     async def __aenter__(self) -> Self:
-        await self._lease.__aenter__()
-        try:
-            queue = Queue(AsyncWaitingCalls(self._client, self._lease, self._timeout), self._name)
-            self._place = await queue.enter(self._lease.id, self._value)
-            if await queue.wait_turn(self._place) is None:
-                raise LeaseLost
-        except BaseException as error:
-            await self._lease.__aexit__()
-            if isinstance(error, EtcdError):
-                raise explain(error) from None
-            raise
+        await self._acquire(self._timeout)
+        self._block_caller = current_caller()
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        await self._lease.__aexit__()  # deletes the key
+        await self.release()
+
+    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        """Wait for the lock; return whether it was taken. Without `timeout`, that of `client.lock` applies.
+
+        ```python
+        lock = client.lock("job")
+        if await lock.acquire(timeout=5):
+            print("held since revision", lock.revision)
+        ```
+        """
+        try:
+            await self._acquire(wait_seconds(blocking, timeout, self._timeout))
+        except TimeoutError:
+            return False
+        return True
+
+    def locked(self) -> bool:
+        """Return whether this object was acquired and not yet released. It does not ask the cluster.
+
+        ```python
+        assert lock.locked()
+        ```
+        """
+        self._notice_fork()
+        return self._is_locked
+
+    async def release(self) -> None:
+        """Give the lock up; any thread or task may do that. Raise RuntimeError if it is not acquired.
+
+        ```python
+        await lock.release()
+        ```
+        """
+        self._notice_fork()
+        was_locked, self._is_locked = self._is_locked, False
+        if not was_locked:
+            if not self._is_inherited:
+                raise RuntimeError("the lock is not acquired: call release() once for each acquire() that succeeded")
+            self._is_inherited = False  # a forked process leaves the lock to its parent
+            return
+        self._block_caller = None
+        try:
+            await self._hold._end()
+        finally:
+            self._turns.give()
+
+    async def _acquire(self, seconds: float | None) -> None:
+        self._notice_fork()
+        if seconds is None and self._block_caller is current_caller():
+            raise RuntimeError("the lock is not reentrant, and the caller is in its block: take it only once")
+        deadline = deadline_after(seconds)
+        if not await self._turns.take(seconds):
+            raise TimeoutError(HELD_TEXT)
+        try:
+            hold = self._hold if self._is_fresh else self._new_hold()
+            self._is_fresh = False
+            hold._timeout = seconds_until(deadline)
+            await hold._begin()
+        except BaseException:
+            self._turns.give()
+            raise
+        self._hold, self._is_locked = hold, True
+
+    def _new_hold(self) -> AsyncLockHold:
+        return AsyncLockHold(self._client, self._name, self._ttl, self._value)
+
+    def _notice_fork(self) -> None:
+        """A forked process is another client: it waits for its parent in the cluster."""
+        if self._pid != os.getpid():
+            self._pid, self._turns = os.getpid(), AsyncTurns()
+            self._is_inherited, self._is_locked, self._block_caller = self._is_locked, False, None
 
 
 class AsyncLeadership(AsyncLock):
@@ -84,10 +192,9 @@ class AsyncLeadership(AsyncLock):
             await leadership.proclaim("host-a, ready")
         ```
         """
-        assert self._place is not None, "the block has not begun"
-        key = self._place.key
+        hold = self._hold
         request = txn_request(
-            [compare("create", key, "=", self.revision)], [put_request(key, to_bytes(value), lease=self._lease.id)]
+            [hold.is_held.build(self._client.space)], [put_request(hold._key, to_bytes(value), lease=hold._lease.id)]
         )
         answer = await self._client.call(method.KV_TXN, request)
         if not answer.succeeded:

@@ -28,7 +28,7 @@ class AsyncMaintenance:
     def __init__(self, client: AsyncClient) -> None:
         self._client = client
 
-    async def status(self, endpoint: str = "") -> Status:
+    async def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
         """Return what a member says of itself.
 
         ```python
@@ -36,7 +36,7 @@ class AsyncMaintenance:
         print(status.version, status.db_size)
         ```
         """
-        answer = await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint)
+        answer = await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
         return Status(
             answer.header.member_id,
             answer.version,
@@ -50,7 +50,7 @@ class AsyncMaintenance:
             tuple(answer.errors),
         )
 
-    async def compact(self, revision: int, *, physical: bool = False) -> None:
+    async def compact(self, revision: int, *, physical: bool = False, timeout: float | None = USE_DEFAULT) -> None:
         """Remove the history before `revision`; with `physical`, wait until the space is free.
 
         ```python
@@ -58,9 +58,10 @@ class AsyncMaintenance:
         await client.maintenance.compact(revision)
         ```
         """
-        await self._client.call(method.KV_COMPACT, rpc.CompactionRequest(revision=revision, physical=physical))
+        request = rpc.CompactionRequest(revision=revision, physical=physical)
+        await self._client.call(method.KV_COMPACT, request, timeout=timeout)
 
-    async def defragment(self, endpoint: str) -> None:
+    async def defragment(self, endpoint: str, *, timeout: float | None = USE_DEFAULT) -> None:
         """Give the free space of one member back to its file system. Until it is done, a Go member answers no request.
 
         ```python
@@ -68,9 +69,9 @@ class AsyncMaintenance:
             await client.maintenance.defragment(member.client_urls[0])
         ```
         """
-        await self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint)
+        await self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint, timeout=timeout)
 
-    async def hash_kv(self, endpoint: str = "", *, revision: int = 0) -> int:
+    async def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: float | None = USE_DEFAULT) -> int:
         """Return a hash of the keys and their history up to a revision (0: the newest). Equal on all members.
 
         ```python
@@ -79,7 +80,7 @@ class AsyncMaintenance:
         ```
         """
         request = rpc.HashKVRequest(revision=revision)
-        answer = await self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint)
+        answer = await self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
         return answer.hash
 
     async def alarms(self) -> list[Alarm]:

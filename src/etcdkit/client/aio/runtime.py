@@ -9,7 +9,10 @@ import asyncio
 import os
 import weakref
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, BinaryIO
+from contextlib import suppress
+from math import inf
+from time import monotonic
+from typing import TYPE_CHECKING, BinaryIO, Literal, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
 from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -18,9 +21,11 @@ if TYPE_CHECKING:
     from etcdkit.client.options import Options
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
     from etcdkit.pb import rpc_pb2 as rpc
-    from etcdkit.transport.grpc.channel import ClientStream
 
 Clients = dict[tuple[str, ...], AsyncRpcClient]
+Value = TypeVar("Value")
+# What a user's function returns.
+AsyncOutcome: TypeAlias = Awaitable[Value] | Value
 
 
 class AsyncConnections:
@@ -33,11 +38,18 @@ class AsyncConnections:
 
     def current(self, endpoints: tuple[str, ...] = ()) -> AsyncRpcClient:
         """Return the client for the running loop, connected with these endpoints or with all."""
-        loop = asyncio.get_running_loop()
-        if self._last is not None and not endpoints and self._last[0]() is loop:
-            return self._last[1]
+        try:
+            loop = asyncio.get_running_loop()
+        except RuntimeError:
+            raise RuntimeError(
+                "AsyncClient needs a running event loop: call it in a coroutine, or use Client"
+            ) from None
+        last = self._last  # read once: a loop in another thread may replace it
+        if last is not None and not endpoints and last[0]() is loop:
+            return last[1]
         clients = self._clients.get(loop)
         if clients is None:
+            self._forget_closed_loops()
             clients = self._clients[loop] = {}
         client = clients.get(endpoints)
         if client is None:
@@ -45,6 +57,13 @@ class AsyncConnections:
         if not endpoints:
             self._last = weakref.ref(loop), client
         return client
+
+    def _forget_closed_loops(self) -> None:
+        """Clients refer to their loop, so that the weak keys alone would never go."""
+        for reference in self._clients.keyrefs():
+            loop = reference()
+            if loop is not None and loop.is_closed():
+                self._clients.pop(loop, None)
 
     def watch(self, request: rpc.WatchCreateRequest) -> AsyncWatcher:
         """Return a watch that ends with these connections."""
@@ -62,40 +81,131 @@ class AsyncConnections:
 
 
 class AsyncFlag(asyncio.Event):
-    """Is set once."""
+    """Is set once, at the latest at `expires_at`. Any thread may set it, and any event loop may wait for it."""
 
-    async def wait_for(self, seconds: float) -> bool:
-        """Wait at most that long; return whether it is set."""
+    def __init__(self) -> None:
+        super().__init__()
+        # Checked at each look, because background work comes too late if the loop was blocked or the process paused.
+        self.expires_at = inf
+        self._is_set = False
+        self._waiting: list[asyncio.Future[None]] = []
+
+    def is_set(self) -> bool:
+        if not self._is_set and monotonic() >= self.expires_at:
+            self.set()
+        return self._is_set
+
+    def set(self) -> None:
+        self._is_set = True
+        for waiter in tuple(self._waiting):
+            _call_in(waiter.get_loop(), waiter.cancel)
+
+    def clear(self) -> None:
+        self._is_set = False
+
+    async def wait(self) -> Literal[True]:
+        await self.wait_for(None)
+        return True
+
+    async def wait_for(self, seconds: float | None) -> bool:
+        """Wait at most that long (None: no limit); return whether it is set."""
+        deadline = inf if seconds is None else monotonic() + seconds
+        waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiting.append(waiter)
         try:
-            async with asyncio.timeout(seconds):
-                return await self.wait()
-        except TimeoutError:
-            return False
+            while not (self.is_set() or waiter.done()) and monotonic() < deadline:
+                left = min(deadline, self.expires_at) - monotonic()
+                await asyncio.wait({waiter}, timeout=None if left == inf else left)
+        finally:
+            self._waiting.remove(waiter)
+        return self._is_set or waiter.done()
+
+    def block_for(self, seconds: float) -> None:
+        """Wait outside of a coroutine, where the runtime can. An event loop cannot: return at once."""
+
+
+class AsyncHome:
+    """The process and the event loop in which something has begun."""
+
+    def __init__(self) -> None:
+        self._pid = os.getpid()
+        self._loop = asyncio.get_running_loop()
+
+    @property
+    def is_forked(self) -> bool:
+        return os.getpid() != self._pid
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether its background work cannot run in this process any more."""
+        return self.is_forked or self._loop.is_closed()
+
+    @property
+    def is_here(self) -> bool:
+        """Whether the caller may use its connections."""
+        return not self.is_forked and _find_loop() is self._loop
+
+    def call(self, callback: Callable[[], object]) -> None:
+        """Call it there, now or soon; not at all if that place is gone."""
+        if not self.is_forked:
+            _call_in(self._loop, callback)
 
 
 class AsyncBackground:
     """Work that goes on beside the caller's until `stop`. It gets a flag that says when it must end."""
 
     def __init__(self, work: Callable[[AsyncFlag], Awaitable[None]], name: str) -> None:
-        self._pid = os.getpid()
+        self.home = AsyncHome()
         self._stopping = AsyncFlag()
         self._task = asyncio.create_task(self._run(work), name=name)
 
     async def _run(self, work: Callable[[AsyncFlag], Awaitable[None]]) -> None:
         await work(self._stopping)
 
-    async def stop(self) -> None:
-        if os.getpid() != self._pid:
+    @property
+    def is_caller(self) -> bool:
+        return current_caller() is self._task
+
+    async def stop(self, wake: Callable[[], None] | None = None) -> None:
+        """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
+        if self.home.is_forked:
             return  # a forked process has no part in its parent's work
         self._stopping.set()
-        self._task.cancel()
-        await asyncio.wait({self._task})
+        if wake is not None:
+            self.home.call(wake)
+        if not self.is_caller:
+            self.home.call(self._task.cancel)
+            if self.home.is_here:
+                await asyncio.wait({self._task})
 
 
-async def read_message(stream: ClientStream, seconds: float) -> bytes | None:
-    """Return the next message of a stream. Raise TimeoutError if none comes in time."""
-    async with asyncio.timeout(seconds):
-        return await stream.read()
+def _find_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def _call_in(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
+    if _find_loop() is loop:
+        callback()
+        return
+    with suppress(RuntimeError):  # the loop is closed
+        loop.call_soon_threadsafe(callback)
+
+
+def current_caller() -> object:
+    """Return the task that calls."""
+    return asyncio.current_task()
+
+
+async def resolve(outcome: AsyncOutcome[Value]) -> Value:
+    """Return the result of a user's function, which may be a coroutine function."""
+    return await outcome if isinstance(outcome, Awaitable) else outcome
+
+
+async def sleep(seconds: float) -> None:
+    await asyncio.sleep(seconds)
 
 
 async def read_watch(watcher: AsyncWatcher, seconds: float | None) -> rpc.WatchResponse | None:

@@ -2,18 +2,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.request import is_read_only, txn_request
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
 
+Part = TypeVar("Part", Condition, Operation)
+
+
+def _checked(parts: tuple[Part, ...], advice: str) -> tuple[Part, ...]:
+    for part in parts:
+        if not hasattr(part, "build"):
+            raise TypeError(f"{advice}, not {type(part).__name__}")
+    return parts
+
 
 class AsyncTxn:
-    """Collects the parts; nothing is sent before `commit`.
+    """Collects the parts; nothing is sent before `commit`, and each `commit` sends all of them.
 
     ```python
     moved = await client.txn().when(mod("a") == 7, missing("b")).then(put("b", "1"), delete("a")).commit()
@@ -35,7 +45,7 @@ class AsyncTxn:
         txn = client.txn().when(exists("a"), missing("b"))
         ```
         """
-        self._conditions += conditions
+        self._conditions += _checked(conditions, 'when() takes conditions such as mod("a") == 7 or lock.is_held')
         return self
 
     def then(self, *operations: Operation) -> AsyncTxn:
@@ -45,7 +55,7 @@ class AsyncTxn:
         txn = client.txn().when(missing("b")).then(put("b", "1"), delete("a"))
         ```
         """
-        self._then += operations
+        self._then += _checked(operations, "then() takes put(), get() and delete() of etcdkit")
         return self
 
     def otherwise(self, *operations: Operation) -> AsyncTxn:
@@ -55,10 +65,10 @@ class AsyncTxn:
         txn = client.txn().when(missing("b")).then(put("b", "1")).otherwise(get("b"))
         ```
         """
-        self._otherwise += operations
+        self._otherwise += _checked(operations, "otherwise() takes put(), get() and delete() of etcdkit")
         return self
 
-    async def commit(self) -> TxnResult:
+    async def commit(self, *, timeout: float | None = USE_DEFAULT) -> TxnResult:
         """Carry it out. Either all operations of one case are done, or none.
 
         ```python
@@ -67,14 +77,15 @@ class AsyncTxn:
         ```
         """
         space = self._client.space
+        then, otherwise = self._then, self._otherwise  # another thread or task may add more meanwhile
         request = txn_request(
             [condition.build(space) for condition in self._conditions],
-            [operation.build(space) for operation in self._then],
-            [operation.build(space) for operation in self._otherwise],
+            [operation.build(space) for operation in then],
+            [operation.build(space) for operation in otherwise],
         )
         target = method.KV_TXN_READ if is_read_only(request) else method.KV_TXN
-        answer = await self._client.call(target, request)
-        operations = self._then if answer.succeeded else self._otherwise
+        answer = await self._client.call(target, request, timeout=timeout)
+        operations = then if answer.succeeded else otherwise
         results = [
             operation.read(response, space) for operation, response in zip(operations, answer.responses, strict=True)
         ]

@@ -1,4 +1,4 @@
-"""The calls of a client that waits in the queue of a lock or an election."""
+"""The calls of a client that waits in the queue of a lock, a semaphore or an election, or for a job."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from google.protobuf.message import Message
 
 from etcdkit.client.aio.runtime import read_watch
+from etcdkit.client.aio.watch import cancel_error
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 # How often one who waits looks whether its lease still lives.
 LOOK_SECONDS: Final = 0.5
+HELD_TEXT: Final = "somebody else has held it all the time"
 
 
 class AsyncWaitingCalls:
@@ -34,6 +36,16 @@ class AsyncWaitingCalls:
 
     def watch(self, request: rpc.WatchCreateRequest) -> AsyncWaitingWatch:
         return AsyncWaitingWatch(self._client.open_watch(request), self._lease, self._deadline)
+
+    async def wait_change(self, request: rpc.WatchCreateRequest) -> None:
+        """Return at the first change, or if the history is compacted: either way, the keys must be read again."""
+        watch = self.watch(request)
+        try:
+            response = await watch.read()
+        finally:
+            watch.close()
+        if response.canceled and not response.compact_revision:
+            raise cancel_error(response)
 
 
 class AsyncWaitingWatch:
@@ -53,7 +65,7 @@ class AsyncWaitingWatch:
             if self._deadline is not None:
                 seconds = min(seconds, self._deadline - monotonic())
                 if seconds <= 0:
-                    raise TimeoutError("somebody else has held it all the time")
+                    raise TimeoutError(HELD_TEXT)
             try:
                 response = await read_watch(self._watcher, seconds)
             except TimeoutError:

@@ -24,10 +24,12 @@ class WatchState:
         self.next_revision = request.start_revision
         self.is_created = False  # the server watches: whatever happens from now on is seen
         self.canceled = False
+        self.streams = 0  # how many were opened
 
     def create_request(self) -> rpc.WatchRequest:
         """Return the first request for a new stream; fragments received so far are dropped."""
         self._fragments = None
+        self.streams += 1
         request = rpc.WatchCreateRequest()
         request.CopyFrom(self._request)
         request.start_revision = self.next_revision

@@ -11,36 +11,42 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.errors import explain
 from etcdkit.client.operations import lease_id
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
+from etcdkit.client.sync.jobs import JobQueue
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lock import Election, Lock
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
-from etcdkit.client.sync.runtime import Connections
+from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, sorted_range
+from etcdkit.client.sync.registration import Registration
+from etcdkit.client.sync.runtime import Connections, Outcome, Value
+from etcdkit.client.sync.semaphore import Semaphore
+from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.watch import Watch
-from etcdkit.client.values import KeyValue
+from etcdkit.client.values import Event, KeyValue, Order
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.client import RpcClient
     from etcdkit.client.rpc.watch import Watcher
-
-PAGE_KEYS = 1_000
+    from etcdkit.pb.rpc_pb2 import PutRequest
 
 
 class Client:
@@ -62,7 +68,7 @@ class Client:
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
 
         `ca`, `cert`, `key`: PEM files for TLS. `namespace` is put before all keys, and is not shown. `timeout`: seconds
-        for each request with all its repetitions; None: no limit.
+        for each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
         """
         options = make_options(
             endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
@@ -80,7 +86,9 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """End all watches, and close the connections. A later request opens them again.
+        """End all watches, mirrors and waits, and close the connections. A later request opens them again.
+
+        Leases, locks and registrations go on until their own blocks end.
 
         ```python
         client.close()
@@ -90,7 +98,9 @@ class Client:
 
     # -- keys
 
-    def get(self, key: Text, *, revision: int = 0, serializable: bool = False) -> KeyValue | None:
+    def get(
+        self, key: Text, *, revision: int = 0, serializable: bool = False, timeout: float | None = USE_DEFAULT
+    ) -> KeyValue | None:
         """Return a key, or None if it does not exist.
 
         ```python
@@ -101,26 +111,51 @@ class Client:
         `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
         """
         request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
-        answer = self.call(method.KV_RANGE, request)
+        answer = self.call(method.KV_RANGE, request, timeout=timeout)
         return self.space.kv(answer.kvs[0]) if answer.kvs else None
 
     def scan(
-        self, prefix: Text = "", *, revision: int = 0, keys_only: bool = False, page: int = PAGE_KEYS
+        self,
+        prefix: Text = "",
+        *,
+        start: Text | None = None,
+        end: Text | None = None,
+        limit: int | None = None,
+        order: Order = "key",
+        reverse: bool = False,
+        revision: int = 0,
+        keys_only: bool = False,
+        page: int = PAGE_KEYS,
+        timeout: float | None = USE_DEFAULT,
     ) -> Iterator[KeyValue]:
         """Yield all keys that begin with `prefix`, in their order, as they were at one revision.
 
         ```python
         for found in client.scan("users/"):
             print(found.name, found.text)
+        for found in client.scan("users/", order="mod", reverse=True, limit=3):
+            print("changed lately:", found.name)
         ```
 
-        They are read in pages of so many keys. Raise Compacted if the revision is removed meanwhile.
+        `start`, `end`: only the keys from `start` on and before `end`; both are whole keys. `order`: by "key", by the
+        revision of "create" or "mod", by "version" or by "value". With `keys_only`, etcd 3.7 also leaves out `lease`.
+
+        In the order of keys they are read in pages of so many keys; in other orders with one request. Raise Compacted
+        if the revision is removed meanwhile.
         """
-        for answer in self._pages(prefix, revision, keys_only, page):
+        request = sorted_range(order, reverse=reverse)
+        if limit is not None and limit < 0:
+            raise ValueError(f"limit is a number of keys, or None for all; not {limit}")
+        bounds = self.space.find_between(prefix, start, end)
+        if bounds is None or limit == 0:
+            return
+        request.key, request.range_end = bounds
+        request.revision, request.keys_only = revision, keys_only
+        for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
             for kv in answer.kvs:
                 yield self.space.kv(kv)
 
-    def read_all(self, prefix: Text = "") -> tuple[int, list[KeyValue]]:
+    def read_all(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> tuple[int, list[KeyValue]]:
         """Return a revision, and all keys that begin with `prefix` as they were then: a watch can continue after it.
 
         ```python
@@ -130,12 +165,13 @@ class Client:
         """
         revision = 0
         found: list[KeyValue] = []
-        for answer in self._pages(prefix, 0, False, PAGE_KEYS):
+        first, end = self.space.prefix(prefix)
+        for answer in read_pages(self, rpc.RangeRequest(key=first, range_end=end), timeout=timeout):
             revision = revision or answer.header.revision
             found += map(self.space.kv, answer.kvs)
         return revision, found
 
-    def count(self, prefix: Text = "") -> int:
+    def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
 
         ```python
@@ -143,10 +179,11 @@ class Client:
         ```
         """
         first, end = self.space.prefix(prefix)
-        answer = self.call(method.KV_RANGE, rpc.RangeRequest(key=first, range_end=end, count_only=True))
+        request = rpc.RangeRequest(key=first, range_end=end, count_only=True)
+        answer = self.call(method.KV_RANGE, request, timeout=timeout)
         return answer.count
 
-    def put(self, key: Text, value: Text, *, lease: Lease | int = 0) -> int:
+    def put(self, key: Text, value: Text, *, lease: Lease | int = 0, timeout: float | None = USE_DEFAULT) -> int:
         """Write a key; return the revision of the write.
 
         ```python
@@ -154,10 +191,12 @@ class Client:
         ```
         """
         request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
-        answer = self.call(method.KV_PUT, request)
+        answer = self.call(method.KV_PUT, request, timeout=timeout)
         return answer.header.revision
 
-    def put_new(self, key: Text, value: Text, *, lease: Lease | int = 0) -> int | None:
+    def put_new(
+        self, key: Text, value: Text, *, lease: Lease | int = 0, timeout: float | None = USE_DEFAULT
+    ) -> int | None:
         """Write a key that must not exist yet; return the revision, or None if it exists.
 
         ```python
@@ -165,9 +204,10 @@ class Client:
             print("the name is taken")
         ```
         """
-        return self._put_if("create", self.space.key(key), 0, to_bytes(value), lease_id(lease))
+        request = rpc.PutRequest(key=self.space.key(key), value=to_bytes(value), lease=lease_id(lease))
+        return self._put_if("create", 0, request, timeout)
 
-    def replace(self, found: KeyValue, value: Text) -> int | None:
+    def replace(self, found: KeyValue, value: Text, *, timeout: float | None = USE_DEFAULT) -> int | None:
         """Write a key unless it has changed since it was read; return the revision, or None if it has changed.
 
         ```python
@@ -175,20 +215,58 @@ class Client:
         if found is not None and client.replace(found, "13") is None:
             print("another client has changed the price")
         ```
-        """
-        return self._put_if("mod", self.space.key(found.key), found.mod_revision, to_bytes(value), found.lease)
 
-    def delete(self, key: Text) -> bool:
+        The key keeps its lease.
+        """
+        request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
+        # An answer without values may lack the lease: then the cluster must keep the one that it knows.
+        request.ignore_lease = found.mod_revision > 0 and not found.lease
+        return self._put_if("mod", found.mod_revision, request, timeout)
+
+    def update(
+        self, key: Text, change: Callable[[KeyValue | None], Outcome[Text]], *, timeout: float | None = USE_DEFAULT
+    ) -> KeyValue:
+        """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
+
+        ```python
+        counter = client.update("counter", lambda old: str(int(old.text) + 1 if old else 1))
+        ```
+
+        If another client writes the key in between, `change` is called again, so it must have no other effects. The key
+        keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        """
+        return update_key(self, key, change, timeout)
+
+    def transact(self, work: Callable[[Stm], Outcome[Value]], *, timeout: float | None = USE_DEFAULT) -> Value:
+        """Run a function that reads and writes any keys as one transaction; return its result.
+
+        ```python
+        def swap(stm):
+            a, b = stm.get("a"), stm.get("b")
+            stm.put("a", b.value if b else "")
+            stm.put("b", a.value if a else "")
+
+
+        client.transact(swap)
+        ```
+
+        If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
+        raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        """
+        return run_transaction(self, work, timeout)
+
+    def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
 
         ```python
         existed = client.delete("price")
         ```
         """
-        answer = self.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=self.space.key(key)))
+        request = rpc.DeleteRangeRequest(key=self.space.key(key))
+        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted > 0
 
-    def delete_prefix(self, prefix: Text) -> int:
+    def delete_prefix(self, prefix: Text, *, timeout: float | None = USE_DEFAULT) -> int:
         """Delete all keys that begin with `prefix`; return how many there were.
 
         ```python
@@ -196,7 +274,8 @@ class Client:
         ```
         """
         first, end = self.space.prefix(prefix)
-        answer = self.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=first, range_end=end))
+        request = rpc.DeleteRangeRequest(key=first, range_end=end)
+        answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted
 
     def txn(self) -> Txn:
@@ -207,6 +286,54 @@ class Client:
         ```
         """
         return Txn(self)
+
+    # -- leases without a block
+
+    def grant_lease(self, ttl: int, *, timeout: float | None = USE_DEFAULT) -> int:
+        """Return the id of a new lease that nothing renews: it ends after so many seconds, with its keys.
+
+        ```python
+        session = client.grant_lease(60)
+        client.put("sessions/anna", "logged in", lease=session)
+        ```
+        """
+        return (self.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl), timeout=timeout)).ID
+
+    def renew_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int:
+        """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
+
+        ```python
+        client.renew_lease(session)
+        ```
+        """
+        try:
+            return (self.rpc.lease.keep_alive_once(lease_id(lease), timeout=timeout)).TTL
+        except EtcdError as error:
+            raise explain(error) from None
+
+    def lease_time_left(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int | None:
+        """Return the whole seconds that a lease has left; None if it has ended.
+
+        ```python
+        seconds = client.lease_time_left(session)
+        ```
+        """
+        request = rpc.LeaseTimeToLiveRequest(ID=lease_id(lease))
+        answer = self.call(method.LEASE_TIME_TO_LIVE, request, timeout=timeout)
+        return answer.TTL if answer.TTL >= 0 else None
+
+    def revoke_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> None:
+        """End a lease now, and delete its keys. It may have ended already.
+
+        ```python
+        client.revoke_lease(session)
+        ```
+        """
+        request = rpc.LeaseRevokeRequest(ID=lease_id(lease))
+        if not isinstance(lease, int):
+            lease.lost.set()
+        with suppress(LeaseNotFound):
+            self.call(method.LEASE_REVOKE, request, timeout=timeout)
 
     # -- what lasts
 
@@ -249,6 +376,16 @@ class Client:
         """
         return Lock(self, name, ttl, timeout)
 
+    def semaphore(self, name: Text, limit: int, *, ttl: int = 10, timeout: float | None = None) -> Semaphore:
+        """Return a lock for up to `limit` holders at a time.
+
+        ```python
+        with client.semaphore("downloads", 3):
+            print("at most two others are here")
+        ```
+        """
+        return Semaphore(self, name, limit, ttl, timeout)
+
     def election(self, name: Text) -> Election:
         """Return an election.
 
@@ -259,29 +396,41 @@ class Client:
         """
         return Election(self, name)
 
-    def mirror(self, prefix: Text) -> Mirror:
+    def register(self, key: Text, value: Text, *, ttl: int = 10) -> Registration:
+        """Return a key that exists while its block runs. It is written again if it was lost.
+
+        ```python
+        with client.register("services/web/a", "10.0.0.7:8080", ttl=10):
+            print("clients find this server")
+        ```
+        """
+        return Registration(self, key, value, ttl)
+
+    def queue(self, name: Text, *, ttl: int = 10) -> JobQueue:
+        """Return a queue of jobs. The job of a taker that has died is given back after `ttl` seconds.
+
+        ```python
+        queue = client.queue("jobs")
+        queue.put("resize cat.png")
+        with queue.take() as job:
+            print(job.text)
+        ```
+        """
+        return JobQueue(self, name, ttl)
+
+    def mirror(self, prefix: Text, *, on_change: Callable[[list[Event]], object] | None = None) -> Mirror:
         """Return a mapping of all keys that begin with `prefix`, which a watch keeps current in its block.
 
         ```python
         with client.mirror("config/") as config:
             print(config["timeout"].text)
         ```
+
+        `on_change` is called in the background with the changes of each transaction, after the mirror has taken them.
         """
-        return Mirror(self, prefix)
+        return Mirror(self, prefix, on_change)
 
     # -- below
-
-    def _pages(self, prefix: Text, revision: int, keys_only: bool, page: int) -> Iterator[rpc.RangeResponse]:
-        """Yield the answers for all keys with a prefix, at one revision."""
-        first, end = self.space.prefix(prefix)
-        request = rpc.RangeRequest(key=first, range_end=end, revision=revision, keys_only=keys_only, limit=page)
-        while True:
-            answer = self.call(method.KV_RANGE, request)
-            yield answer
-            if not answer.more:
-                return
-            request.key = answer.kvs[-1].key + b"\0"
-            request.revision = request.revision or answer.header.revision
 
     def open_watch(self, request: rpc.WatchCreateRequest) -> Watcher:
         """Return a watch like those of `client.rpc`, which ends when this client is closed.
@@ -300,7 +449,9 @@ class Client:
         """The thin client below: one method for each RPC, with the messages of `etcdkit.pb.rpc_pb2`, no namespace."""
         return self._connections.current()
 
-    def call(self, target: Method[Answer], request: Message, endpoint: str = "") -> Answer:
+    def call(
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+    ) -> Answer:
         """Send a request of `client.rpc.method`, to one endpoint or to the next one in turn. Raise EtcdError.
 
         ```python
@@ -311,12 +462,11 @@ class Client:
         ```
         """
         try:
-            return self._connections.current((endpoint,) if endpoint else ()).call(target, request)
+            return self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:
             raise explain(error) from None
 
-    def _put_if(self, field: str, key: bytes, revision: int, value: bytes, lease: int) -> int | None:
-        condition = compare(field, key, "=", revision)
-        request = txn_request([condition], [rpc.PutRequest(key=key, value=value, lease=lease)])
-        answer = self.call(method.KV_TXN, request)
+    def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
+        request = txn_request([compare(field, put.key, "=", revision)], [put])
+        answer = self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None

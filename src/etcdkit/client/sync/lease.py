@@ -3,22 +3,22 @@
 
 from __future__ import annotations
 
-import os
+import threading
+from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
-from etcdkit.client.sync.runtime import Background, Flag, read_message
+from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
+from etcdkit.client.sync.runtime import Background, Flag
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.client import RpcClient
     from etcdkit.client.sync.client import Client
-    from etcdkit.transport.grpc.blocking import BlockingStream
 
-# A lease is renewed after a third of its TTL: two attempts may fail before it expires.
-RENEWALS_PER_TTL: Final = 3
 # The pause after a failed attempt.
 RETRY_SECONDS: Final = 0.5
 
@@ -34,76 +34,101 @@ class Lease:
     ```
 
     `lost` is set when the lease has ended, or may have: no member has renewed it for the time of its TTL. At the
-    end of the block it is revoked, which deletes its keys at once; if not `is_revoked`, it ends with its TTL.
+    end of the block it is revoked, which deletes its keys at once; if not `is_revoked`, it ends with its TTL. Each
+    further block has a new lease, with a new `id` and a new `lost`.
     """
 
     def __init__(self, client: Client | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
         self._is_revoked = is_revoked
-        self._pid = 0  # of the process whose block it is
+        self._in_block = threading.Lock()  # never waited for
+        self._id = 0
+        self._renewing: Background | None = None
         self.ttl = ttl  # seconds; the cluster may choose a longer time
-        self.id = 0
         self.lost = Flag()
-        self._expires_at = 0.0
-        self._stream: BlockingStream | None = None
+
+    @property
+    def id(self) -> int:
+        """The number that the cluster gave it at the begin of its block."""
+        if not self._id:  # a key that is written with 0 never expires
+            raise RuntimeError(
+                "the lease has not begun: use it in the block of client.lease(ttl), or take client.grant_lease(ttl)"
+            )
+        return self._id
+
+    @id.setter
+    def id(self, number: int) -> None:
+        self._id = number
 
     def __enter__(self) -> Lease:
-        self._pid = os.getpid()
-        began_at = monotonic()
-        granted = self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=self.ttl))
-        self.id, self.ttl = granted.ID, granted.TTL
-        # Counted from before the request: the cluster must not end it earlier than we think.
-        self._expires_at = began_at + granted.TTL
-        self._renewing = Background(self._renew, f"lease {self.id:x}")
+        if not self._in_block.acquire(blocking=False):
+            raise RuntimeError(
+                "the lease is in a block already: use it as it is, or make a new one with client.lease()"
+            )
+        try:
+            began_at = monotonic()
+            granted = self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=self.ttl))
+            if self._id:
+                self.lost = Flag()
+            self._id, self.ttl = granted.ID, granted.TTL
+            # Counted from before the request: the cluster must not end it earlier than we think.
+            self.lost.expires_at = began_at + granted.TTL
+            self._renewing = Background(self._renew, f"lease {self.id:x}")
+        except BaseException:
+            self._in_block.release()
+            raise
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        if os.getpid() != self._pid:
-            return  # a forked process leaves the lease to its parent
-        self._renewing.stop()
-        if self._is_revoked and not self.lost.is_set():
-            self.lost.set()
-            try:
-                self._client.rpc.lease.revoke(self.id, timeout=max(self._expires_at - monotonic(), 0.0))
-            except EtcdError:
-                return  # it ends by itself
+        renewing, self._renewing = self._renewing, None
+        if renewing is None:
+            return
+        try:
+            if not renewing.home.is_forked:  # a forked process leaves the lease to its parent
+                self._end(renewing)
+        finally:
+            self._in_block.release()
+
+    def _end(self, renewing: Background) -> None:
+        renewing.stop(self.lost.set if self._is_revoked else None)
+        if not self._is_revoked:
+            return
+        self.lost.set()
+        seconds = self.lost.expires_at - monotonic()
+        if seconds > 0:
+            with suppress(EtcdError):  # it ends by itself
+                self._client.rpc.lease.revoke(self.id, timeout=seconds)
 
     def _renew(self, stopping: Flag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""
-        pause = self.ttl / RENEWALS_PER_TTL
+        number, lost = self.id, self.lost  # the next block has others
+        client = self._client.rpc
+        renewal = client.lease.renewal(number)
+        pause = self.ttl / KEEP_ALIVES_PER_TTL
         try:
-            while not stopping.wait_for(max(min(pause, self._expires_at - monotonic()), 0.0)):
-                if monotonic() >= self._expires_at:
-                    self.lost.set()
+            while not stopping.wait_for(max(min(pause, lost.expires_at - monotonic()), 0.0)):
+                began_at = monotonic()
+                if began_at >= lost.expires_at:
+                    LOG.warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
+                if lost.is_set():
                     return
+                if client is not self._client.rpc:  # it was closed, and has new connections
+                    renewal.close()
+                    client = self._client.rpc
+                    renewal = client.lease.renewal(number)
                 try:
-                    ttl = self._renew_once()
-                except (EtcdError, TimeoutError):
-                    self._end_stream()
-                    pause = min(RETRY_SECONDS, self.ttl / RENEWALS_PER_TTL)
+                    answer = renewal.renew(lost.expires_at - began_at)
+                except EtcdError as error:
+                    LOG.info("lease %x was not renewed: %s", number, error.reason or error)
+                    pause = min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
-                if ttl <= 0:
-                    self.lost.set()
+                if answer.TTL <= 0:
+                    if not lost.is_set():
+                        LOG.warning("lease %x is lost: it has expired or was revoked", number)
                     return
-                pause = ttl / RENEWALS_PER_TTL
+                lost.expires_at = began_at + answer.TTL
+                pause = began_at + answer.TTL / KEEP_ALIVES_PER_TTL - monotonic()  # the answer may have taken long
         finally:
-            self._end_stream()
-
-    def _renew_once(self) -> int:
-        """Return the new TTL, 0 if the lease does not exist. Raise EtcdError, TimeoutError."""
-        began_at = monotonic()
-        seconds = min(self._expires_at - began_at, max(self.ttl / RENEWALS_PER_TTL, 1.0))
-        if self._stream is None:
-            self._stream = self._client.rpc.open_stream(method.LEASE_KEEP_ALIVE_PATH, began_at + seconds)
-        self._stream.write(rpc.LeaseKeepAliveRequest(ID=self.id).SerializeToString())
-        message = read_message(self._stream, seconds)
-        if message is None:
-            raise EtcdError("the member ended the stream", UNAVAILABLE)
-        ttl = rpc.LeaseKeepAliveResponse.FromString(message).TTL
-        self._expires_at = began_at + ttl
-        return ttl
-
-    def _end_stream(self) -> None:
-        if self._stream is not None:
-            self._stream.cancel()
-            self._stream = None
+            renewal.close()
+            if not stopping.is_set():
+                lost.set()  # also if the event loop ends before the block

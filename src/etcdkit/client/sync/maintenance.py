@@ -29,7 +29,7 @@ class Maintenance:
     def __init__(self, client: Client) -> None:
         self._client = client
 
-    def status(self, endpoint: str = "") -> Status:
+    def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
         """Return what a member says of itself.
 
         ```python
@@ -37,7 +37,7 @@ class Maintenance:
         print(status.version, status.db_size)
         ```
         """
-        answer = self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint)
+        answer = self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), endpoint, timeout=timeout)
         return Status(
             answer.header.member_id,
             answer.version,
@@ -51,7 +51,7 @@ class Maintenance:
             tuple(answer.errors),
         )
 
-    def compact(self, revision: int, *, physical: bool = False) -> None:
+    def compact(self, revision: int, *, physical: bool = False, timeout: float | None = USE_DEFAULT) -> None:
         """Remove the history before `revision`; with `physical`, wait until the space is free.
 
         ```python
@@ -59,9 +59,10 @@ class Maintenance:
         client.maintenance.compact(revision)
         ```
         """
-        self._client.call(method.KV_COMPACT, rpc.CompactionRequest(revision=revision, physical=physical))
+        request = rpc.CompactionRequest(revision=revision, physical=physical)
+        self._client.call(method.KV_COMPACT, request, timeout=timeout)
 
-    def defragment(self, endpoint: str) -> None:
+    def defragment(self, endpoint: str, *, timeout: float | None = USE_DEFAULT) -> None:
         """Give the free space of one member back to its file system. Until it is done, a Go member answers no request.
 
         ```python
@@ -69,9 +70,9 @@ class Maintenance:
             client.maintenance.defragment(member.client_urls[0])
         ```
         """
-        self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint)
+        self._client.call(method.MAINTENANCE_DEFRAGMENT, rpc.DefragmentRequest(), endpoint, timeout=timeout)
 
-    def hash_kv(self, endpoint: str = "", *, revision: int = 0) -> int:
+    def hash_kv(self, endpoint: str = "", *, revision: int = 0, timeout: float | None = USE_DEFAULT) -> int:
         """Return a hash of the keys and their history up to a revision (0: the newest). Equal on all members.
 
         ```python
@@ -80,7 +81,7 @@ class Maintenance:
         ```
         """
         request = rpc.HashKVRequest(revision=revision)
-        answer = self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint)
+        answer = self._client.call(method.MAINTENANCE_HASH_KV, request, endpoint, timeout=timeout)
         return answer.hash
 
     def alarms(self) -> list[Alarm]:

@@ -1,23 +1,48 @@
 # Generated from client/aio/mirror.py by tools/generate_sync_client.py. Do not edit.
-"""A copy of all keys with a prefix in memory, kept current by a watch."""
+"""A copy of all keys with a prefix in memory, kept current by a watch.
+
+Rules
+  * It shows only states that the cluster had: the changes of a transaction go in together.
+  * A watch cannot tell a quiet prefix from a cluster that is away. So after some silence one key is read.
+  * A cluster that comes back may have another history, from a backup, even at the same revisions. So after each lost
+    stream the copy is compared with the cluster's keys at its revision, before any further change goes in. If they
+    differ, or after an error, all keys are read again, and `on_change` gets the difference as one step.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import threading
+from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from contextlib import suppress
+from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import Compacted, EtcdError
-from etcdkit.client.errors import Closed
+from etcdkit.base.errors import Compacted, EtcdError, FutureRev
+from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.errors import Closed, Unreachable, explain
+from etcdkit.client.log import LOG
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes
-from etcdkit.client.sync.runtime import Background, Flag
-from etcdkit.client.sync.watch import Watch
+from etcdkit.client.sync.runtime import Background, Flag, read_watch, resolve
+from etcdkit.client.sync.watch import cancel_error
 from etcdkit.client.values import Event, KeyValue
 
 if TYPE_CHECKING:
+    from etcdkit.client.rpc.watch import Watcher
     from etcdkit.client.sync.client import Client
 
-# How often the background looks whether it shall end, and its pause after an error.
-LOOK_SECONDS: Final = 0.5
+# After so much silence the cluster is asked whether it is there, and it has so long to answer.
+SILENCE_SECONDS: Final = 2.0
+PROBE_SECONDS: Final = 3.0
+# The pause after an error.
+RETRY_SECONDS: Final = 0.5
+# `wait` lets the watch bring a revision for so long before it asks the cluster, which costs a pass over all keys.
+ASK_SECONDS_FIRST: Final = 0.05
+ASK_SECONDS_MAX: Final = 1.0
+# How long a new watch may take to begin, and the first read in a forked process waits for the present keys.
+CATCH_UP_SECONDS: Final = 5.0
+ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"
 
 
 class Mirror(Mapping[str, KeyValue]):
@@ -27,74 +52,305 @@ class Mirror(Mapping[str, KeyValue]):
     with client.mirror("config/") as config:
         print(config["timeout"].text, len(config), "timeout" in config)
     ```
+
+    All changes up to `revision` are in it. `error` says why it is not kept current now; then it shows its last state.
+    It may change between two reads: `snapshot()`, `items()` and `values()` give all keys at one revision.
     """
 
-    def __init__(self, client: Client, prefix: Text) -> None:
+    def __init__(self, client: Client, prefix: Text, on_change: Callable[[list[Event]], object] | None = None) -> None:
         self._client = client
         self._prefix = to_bytes(prefix)
+        self._on_change = on_change
+        self._in_block = threading.Lock()  # never waited for
+        self._guard = threading.Lock()  # for `_found`, `revision` and `_changed`; never held while waiting
         self._found: dict[str, KeyValue] = {}
-        self.revision = 0  # up to which all changes are in it
-        self.error: EtcdError | None = None  # why it is not kept current now
+        self._changed = Flag()  # is set and replaced whenever `revision` or `error` changes
+        self._following: Background | None = None
+        self._watcher: Watcher | None = None
+        self._error: EtcdError | None = None
+        self.revision = 0
 
     def __enter__(self) -> Mirror:
-        self._read_all()
-        self._following = Background(self._follow, f"mirror {self._prefix!r}")
+        if self._following is not None and self._following.home.is_gone:
+            self._guard, self._in_block, self._following = threading.Lock(), threading.Lock(), None
+        if not self._in_block.acquire(blocking=False):
+            raise RuntimeError("the mirror is in a block already: read it as it is, or make one with client.mirror()")
+        try:
+            revision, found = self._client.read_all(self._prefix)
+            with self._guard:
+                self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
+            self._start()
+        except BaseException:
+            self._in_block.release()
+            raise
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        self._following.stop()
+        following, self._following = self._following, None
+        if following is None:
+            return
+        if following.home.is_forked:
+            self._guard = threading.Lock()
+        try:
+            following.stop(self._close_watch)
+        finally:
+            self._note(Closed(ENDED_TEXT))
+            self._in_block.release()
+
+    # -- reading
 
     def __getitem__(self, name: str) -> KeyValue:
-        return self._found[name]
+        with self._reading():
+            return self._found[name]
 
     def __iter__(self) -> Iterator[str]:
-        return iter(tuple(self._found))
+        with self._reading():
+            return iter(tuple(self._found))
 
     def __len__(self) -> int:
-        return len(self._found)
+        with self._reading():
+            return len(self._found)
 
-    def _read_all(self) -> None:
-        revision, found = self._client.read_all(self._prefix)
-        self._found = {self._name(kv): kv for kv in found}
-        self.revision = revision
+    def items(self) -> ItemsView[str, KeyValue]:
+        """Return names and keys; each pass over them sees one revision.
+
+        ```python
+        settings = {name: found.text for name, found in config.items()}
+        ```
+        """
+        return _Items(self)
+
+    def values(self) -> ValuesView[KeyValue]:
+        """Return the keys; each pass over them sees one revision.
+
+        ```python
+        texts = [found.text for found in config.values()]
+        ```
+        """
+        return _Values(self)
+
+    def snapshot(self) -> dict[str, KeyValue]:
+        """Return a copy of all keys at one revision.
+
+        ```python
+        settings = config.snapshot()
+        ```
+        """
+        with self._reading():
+            return dict(self._found)
+
+    @property
+    def error(self) -> EtcdError | None:
+        """Why it is not kept current now."""
+        with suppress(RuntimeError):  # it has not begun, or has no event loop to go on in
+            self._reading()
+        return self._error
+
+    def wait(self, revision: int, timeout: float | None = None) -> None:
+        """Return when all changes up to `revision` are in it. Raise TimeoutError after so many seconds, and Closed.
+
+        ```python
+        with client.mirror("config/") as config:
+            config.wait(client.put("config/timeout", "60"), timeout=60)
+            assert config["timeout"].text == "60"
+        ```
+        """
+        deadline = deadline_after(timeout)
+        pause = ASK_SECONDS_FIRST
+        while True:
+            with self._reading():
+                if self.revision >= revision:
+                    return
+                changed, error, following = self._changed, self._error, self._following
+            if following is None or isinstance(error, Closed):
+                raise Closed(ENDED_TEXT)
+            if following.is_caller:
+                raise RuntimeError("the mirror takes no changes while on_change runs: wait somewhere else")
+            left = seconds_until(deadline)
+            if left == 0:
+                raise TimeoutError(f"the mirror is at revision {self.revision}" + (f": {error}" if error else ""))
+            if not changed.wait_for(min(pause, left or pause)) and error is None:
+                self._skip_quiet_revisions(min(PROBE_SECONDS, left or PROBE_SECONDS))
+                pause = min(2 * pause, ASK_SECONDS_MAX)
+
+    def _reading(self) -> threading.Lock:
+        """Return the guard, after making sure that there is something to read and that it is followed."""
+        if not self.revision:
+            raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
+        if self._following is not None and self._following.home.is_gone:
+            self._follow_here()
+        return self._guard
+
+    def _follow_here(self) -> None:
+        """Go on in a forked process, or in the next event loop. The old one's thread may have held the guard."""
+        self._guard, self._changed = threading.Lock(), Flag()
+        self._error = Unreachable("the mirror has not yet caught up in this process or event loop")
+        caught_up = self._changed
+        self._start()
+        caught_up.block_for(CATCH_UP_SECONDS)
+
+    def _skip_quiet_revisions(self, seconds: float) -> None:
+        """Revisions that changed only other keys never come by the watch. Go on to the newest if nothing differs."""
+        with self._guard:
+            revision, count = self.revision, len(self._found)
+        first, end = self._client.space.prefix(self._prefix)
+        none_written = compare("mod", first, "<", revision + 1)
+        none_written.range_end = end
+        request = txn_request([none_written], [range_request(first, range_end=end, count_only=True)])
+        try:
+            answer = self._client.call(method.KV_TXN_READ, request, timeout=seconds)
+        except EtcdError:
+            return  # the background tells it in `error`
+        if answer.succeeded and answer.responses[0].response_range.count == count:
+            with self._guard:
+                if self.revision == revision:
+                    self.revision = max(revision, answer.header.revision)
+
+    # -- following
+
+    def _start(self) -> None:
+        self._open_watch()  # at once, so that the end of the client ends it
+        self._following = Background(self._follow, f"mirror {self._prefix!r}")
+
+    def _open_watch(self) -> Watcher:
+        first, end = self._client.space.prefix(self._prefix)
+        self._watcher = self._client.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
+        return self._watcher
+
+    def _close_watch(self) -> None:
+        if self._watcher is not None:
+            self._watcher.close()
 
     def _follow(self, stopping: Flag) -> None:
-        while not stopping.is_set():
-            try:
-                with self._client.watch(prefix=self._prefix, since=self.revision + 1) as events:
-                    self._take_events(events, stopping)
-            except Compacted:
-                self._start_again(stopping)
-            except Closed as error:  # the client was closed
-                self.error = error
-                return
-            except EtcdError as error:
-                self.error = error
-                stopping.wait_for(LOOK_SECONDS)
-
-    def _take_events(self, events: Watch, stopping: Flag) -> None:
-        self.error = None
-        while not stopping.is_set():
-            try:
-                self._take(events.read(LOOK_SECONDS))
-            except TimeoutError:
-                continue
-
-    def _start_again(self, stopping: Flag) -> None:
-        """Changes were missed: read everything."""
+        watcher = self._watcher
+        assert watcher is not None
+        is_doubtful = self._error is not None
         try:
-            self._read_all()
-        except EtcdError as error:
-            self.error = error
-            stopping.wait_for(LOOK_SECONDS)
+            while not (stopping.is_set() or watcher.state.canceled):  # by the end of the block, or of the client
+                try:
+                    if is_doubtful:
+                        self._check_history(stopping)
+                        if stopping.is_set() or watcher.state.canceled:
+                            break
+                        watcher.close()
+                        watcher = self._open_watch()
+                    is_doubtful = True
+                    refusal = self._take_changes(watcher, stopping)
+                    if refusal is not None:
+                        watcher.close()
+                        watcher = self._open_watch()
+                        raise refusal
+                except Compacted:
+                    continue
+                except EtcdError as error:
+                    if not (stopping.is_set() or watcher.state.canceled):
+                        self._note(explain(error))
+                        stopping.wait_for(RETRY_SECONDS)
+            if not stopping.is_set():
+                self._note(Closed(ENDED_TEXT))
+        finally:
+            watcher.close()
 
-    def _take(self, event: Event) -> None:
+    def _take_changes(self, watcher: Watcher, stopping: Flag) -> EtcdError | None:
+        """Follow one stream until the history is in doubt. Return the error if the cluster has ended the watch."""
+        watcher.start(CATCH_UP_SECONDS)
+        streams = watcher.state.streams
+        while not stopping.is_set():
+            try:
+                response = read_watch(watcher, SILENCE_SECONDS)
+            except TimeoutError:
+                if self._has_gone_back() or watcher.state.streams != streams:
+                    return None
+                continue
+            if response is None or (watcher.state.streams != streams and not response.canceled):
+                return None
+            if response.canceled:
+                return cancel_error(response)
+            events = map(self._client.space.event, response.events)
+            for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
+                self._take(list(changes), revision, stopping)
+        return None
+
+    def _has_gone_back(self) -> bool:
+        """Ask the cluster for its revision. Raise EtcdError if it does not answer."""
+        known = self.revision
+        request = range_request(self._client.space.prefix(self._prefix)[0], count_only=True)
+        answer = self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)
+        return answer.header.revision < known
+
+    def _check_history(self, stopping: Flag) -> None:
+        """Read all keys again after an error, or if the cluster has not the same ones at `revision`."""
+        with self._guard:
+            revision, own = self.revision, dict(self._found)
+        if self._error is None:
+            with suppress(Compacted, FutureRev):
+                if own == {self._name(kv): kv for kv in self._client.scan(self._prefix, revision=revision)}:
+                    return
+        revision, found = self._client.read_all(self._prefix)
+        now = {self._name(kv): kv for kv in found}
+        if stopping.is_set():
+            return
+        with self._guard:
+            self._found, self.revision = now, revision
+        self._note(None)
+        gone = (kv for name, kv in own.items() if name not in now)
+        self._tell(
+            [Event(KeyValue(kv.key, b"", 0, revision, 0, 0), True, kv) for kv in gone]
+            + [Event(kv, False, own.get(name)) for name, kv in now.items() if own.get(name) != kv]
+        )
+
+    def _take(self, events: list[Event], revision: int, stopping: Flag) -> None:
+        """Take the changes of one transaction."""
+        with self._guard:
+            if stopping.is_set():
+                return
+            # Otherwise `wait` has gone beyond them, because later changes have undone them.
+            if revision > self.revision:
+                events = [self._apply(event) for event in events]
+                self.revision = revision
+        self._note(None)
+        self._tell(events)
+
+    def _apply(self, event: Event) -> Event:
+        """Return the event with the key as it was before."""
         name = self._name(event.kv)
+        previous = self._found.get(name)
         if event.is_delete:
             self._found.pop(name, None)
         else:
             self._found[name] = event.kv
-        self.revision = event.kv.mod_revision
+        return Event(event.kv, event.is_delete, previous)
+
+    def _tell(self, events: list[Event]) -> None:
+        if self._on_change is not None and events:
+            try:
+                resolve(self._on_change(events))
+            except Exception:
+                LOG.exception("on_change of the mirror of %r has failed", self._prefix)
+
+    def _note(self, error: EtcdError | None) -> None:
+        """Set `error`, and wake those who wait."""
+        if error is None and self._error is not None:
+            LOG.info("the mirror of %r is current again", self._prefix)
+        elif error is not None and self._error is None and not isinstance(error, Closed):
+            LOG.warning("the mirror of %r is not kept current: %s", self._prefix, error)
+        with self._guard:
+            changed, self._changed, self._error = self._changed, Flag(), error
+        changed.set()
 
     def _name(self, kv: KeyValue) -> str:
         return kv.key[len(self._prefix) :].decode(errors="surrogateescape")
+
+
+class _Items(ItemsView[str, KeyValue]):
+    _mapping: Mirror
+
+    def __iter__(self) -> Iterator[tuple[str, KeyValue]]:
+        return iter(self._mapping.snapshot().items())
+
+
+class _Values(ValuesView[KeyValue]):
+    _mapping: Mirror
+
+    def __iter__(self) -> Iterator[KeyValue]:
+        return iter(self._mapping.snapshot().values())

@@ -7,8 +7,11 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable
-from typing import TYPE_CHECKING, BinaryIO, Final
+import time
+from collections.abc import Callable, Coroutine
+from math import inf
+from time import monotonic
+from typing import TYPE_CHECKING, Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
@@ -18,10 +21,13 @@ from etcdkit.client.rpc.watch import Watcher
 if TYPE_CHECKING:
     from etcdkit.client.options import Options
     from etcdkit.pb import rpc_pb2 as rpc
-    from etcdkit.transport.grpc.blocking import BlockingStream
 
 # `Background.stop` waits so long for the thread. If a member does not answer it, it ends later by itself.
 STOP_SECONDS: Final = 1.0
+
+Value = TypeVar("Value")
+# What a user's function returns.
+Outcome = Annotated[Value, "never awaitable"]
 
 
 class _Clients:
@@ -85,7 +91,7 @@ class OwnWatcher(Watcher):
 
     def _take_turn(self, timeout: float | None) -> None:
         if self._pid != os.getpid():
-            raise EtcdError("the watch belongs to the parent process")
+            raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
         if not self._turn.acquire(timeout=-1 if timeout is None else timeout):
             raise TimeoutError("another thread reads the watch")
 
@@ -136,32 +142,99 @@ class Connections:
 
 
 class Flag(threading.Event):
-    """Is set once."""
+    """Is set once, at the latest at `expires_at`."""
 
-    def wait_for(self, seconds: float) -> bool:
-        """Wait at most that long; return whether it is set."""
+    def __init__(self) -> None:
+        super().__init__()
+        # Checked at each look, because background work comes too late if the process was paused.
+        self.expires_at = inf
+
+    def is_set(self) -> bool:
+        if not super().is_set() and monotonic() >= self.expires_at:
+            self.set()
+        return super().is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        deadline = inf if timeout is None else monotonic() + timeout
+        while not self.is_set() and monotonic() < deadline:
+            left = min(deadline, self.expires_at) - monotonic()
+            super().wait(None if left == inf else left)
+        return self.is_set()
+
+    def wait_for(self, seconds: float | None) -> bool:
+        """Wait at most that long (None: no limit); return whether it is set."""
         return self.wait(seconds)
+
+    def block_for(self, seconds: float) -> None:
+        """Wait outside of a coroutine, where the runtime can. A thread can."""
+        self.wait(seconds)
+
+
+class Home:
+    """The process in which something has begun. All its threads are alike."""
+
+    def __init__(self) -> None:
+        self._pid = os.getpid()
+
+    @property
+    def is_forked(self) -> bool:
+        return os.getpid() != self._pid
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether its background work cannot run in this process any more."""
+        return self.is_forked
+
+    @property
+    def is_here(self) -> bool:
+        """Whether the caller may use its connections."""
+        return not self.is_forked
+
+    def call(self, callback: Callable[[], object]) -> None:
+        """Call it there; not at all if that place is gone."""
+        if not self.is_forked:
+            callback()
 
 
 class Background:
     """Work that goes on in a thread until `stop`. It gets a flag that says when it must end."""
 
     def __init__(self, work: Callable[[Flag], None], name: str) -> None:
-        self._pid = os.getpid()
+        self.home = Home()
         self._stopping = Flag()
         self._thread = threading.Thread(target=work, args=(self._stopping,), name=name, daemon=True)
         self._thread.start()
 
-    def stop(self) -> None:
-        if os.getpid() != self._pid:
+    @property
+    def is_caller(self) -> bool:
+        return current_caller() is self._thread
+
+    def stop(self, wake: Callable[[], None] | None = None) -> None:
+        """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
+        if self.home.is_forked:
             return  # a forked process has no part in its parent's work
         self._stopping.set()
-        self._thread.join(STOP_SECONDS)
+        if wake is not None:
+            wake()
+        if not self.is_caller:
+            self._thread.join(STOP_SECONDS)
 
 
-def read_message(stream: BlockingStream, seconds: float) -> bytes | None:
-    """Return the next message of a stream. Raise TimeoutError if none comes in time."""
-    return stream.read(seconds)
+def current_caller() -> object:
+    """Return the thread that calls."""
+    return threading.current_thread()
+
+
+def resolve(outcome: Outcome[Value]) -> Value:
+    """Return the result of a user's function."""
+    if isinstance(outcome, Coroutine):
+        outcome.close()
+        raise TypeError("Client cannot run a coroutine function: give it a plain function, or use AsyncClient")
+    return outcome
+
+
+def sleep(seconds: float) -> None:
+    time.sleep(seconds)
 
 
 def read_watch(watcher: Watcher, seconds: float | None) -> rpc.WatchResponse | None:

@@ -3,18 +3,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.request import is_read_only, txn_request
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
 
+Part = TypeVar("Part", Condition, Operation)
+
+
+def _checked(parts: tuple[Part, ...], advice: str) -> tuple[Part, ...]:
+    for part in parts:
+        if not hasattr(part, "build"):
+            raise TypeError(f"{advice}, not {type(part).__name__}")
+    return parts
+
 
 class Txn:
-    """Collects the parts; nothing is sent before `commit`.
+    """Collects the parts; nothing is sent before `commit`, and each `commit` sends all of them.
 
     ```python
     moved = client.txn().when(mod("a") == 7, missing("b")).then(put("b", "1"), delete("a")).commit()
@@ -36,7 +46,7 @@ class Txn:
         txn = client.txn().when(exists("a"), missing("b"))
         ```
         """
-        self._conditions += conditions
+        self._conditions += _checked(conditions, 'when() takes conditions such as mod("a") == 7 or lock.is_held')
         return self
 
     def then(self, *operations: Operation) -> Txn:
@@ -46,7 +56,7 @@ class Txn:
         txn = client.txn().when(missing("b")).then(put("b", "1"), delete("a"))
         ```
         """
-        self._then += operations
+        self._then += _checked(operations, "then() takes put(), get() and delete() of etcdkit")
         return self
 
     def otherwise(self, *operations: Operation) -> Txn:
@@ -56,10 +66,10 @@ class Txn:
         txn = client.txn().when(missing("b")).then(put("b", "1")).otherwise(get("b"))
         ```
         """
-        self._otherwise += operations
+        self._otherwise += _checked(operations, "otherwise() takes put(), get() and delete() of etcdkit")
         return self
 
-    def commit(self) -> TxnResult:
+    def commit(self, *, timeout: float | None = USE_DEFAULT) -> TxnResult:
         """Carry it out. Either all operations of one case are done, or none.
 
         ```python
@@ -68,14 +78,15 @@ class Txn:
         ```
         """
         space = self._client.space
+        then, otherwise = self._then, self._otherwise  # another thread or task may add more meanwhile
         request = txn_request(
             [condition.build(space) for condition in self._conditions],
-            [operation.build(space) for operation in self._then],
-            [operation.build(space) for operation in self._otherwise],
+            [operation.build(space) for operation in then],
+            [operation.build(space) for operation in otherwise],
         )
         target = method.KV_TXN_READ if is_read_only(request) else method.KV_TXN
-        answer = self._client.call(target, request)
-        operations = self._then if answer.succeeded else self._otherwise
+        answer = self._client.call(target, request, timeout=timeout)
+        operations = then if answer.succeeded else otherwise
         results = [
             operation.read(response, space) for operation, response in zip(operations, answer.responses, strict=True)
         ]

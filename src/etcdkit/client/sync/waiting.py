@@ -1,5 +1,5 @@
 # Generated from client/aio/waiting.py by tools/generate_sync_client.py. Do not edit.
-"""The calls of a client that waits in the queue of a lock or an election."""
+"""The calls of a client that waits in the queue of a lock, a semaphore or an election, or for a job."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from google.protobuf.message import Message
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.sync.runtime import read_watch
+from etcdkit.client.sync.watch import cancel_error
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
 # How often one who waits looks whether its lease still lives.
 LOOK_SECONDS: Final = 0.5
+HELD_TEXT: Final = "somebody else has held it all the time"
 
 
 class WaitingCalls:
@@ -35,6 +37,16 @@ class WaitingCalls:
 
     def watch(self, request: rpc.WatchCreateRequest) -> WaitingWatch:
         return WaitingWatch(self._client.open_watch(request), self._lease, self._deadline)
+
+    def wait_change(self, request: rpc.WatchCreateRequest) -> None:
+        """Return at the first change, or if the history is compacted: either way, the keys must be read again."""
+        watch = self.watch(request)
+        try:
+            response = watch.read()
+        finally:
+            watch.close()
+        if response.canceled and not response.compact_revision:
+            raise cancel_error(response)
 
 
 class WaitingWatch:
@@ -54,7 +66,7 @@ class WaitingWatch:
             if self._deadline is not None:
                 seconds = min(seconds, self._deadline - monotonic())
                 if seconds <= 0:
-                    raise TimeoutError("somebody else has held it all the time")
+                    raise TimeoutError(HELD_TEXT)
             try:
                 response = read_watch(self._watcher, seconds)
             except TimeoutError:

@@ -8,15 +8,18 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, explain
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.watch_state import cancel_text
-from etcdkit.client.sync.runtime import read_watch
+from etcdkit.client.sync.runtime import Home, read_watch
+from etcdkit.client.sync.turns import Turns
 from etcdkit.client.values import Event
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.watch import Watcher
     from etcdkit.client.space import Space
+    from etcdkit.pb import rpc_pb2 as rpc
 
 
 class Watch:
@@ -32,18 +35,38 @@ class Watch:
 
     In the block the watch is active: no change after its begin is missed. Iteration raises Compacted if the cluster has
     removed changes that were not read yet; then read the keys again and watch from that revision on. It ends when the
-    watch or its client is closed.
+    watch or its client is closed. If several read it, each change goes to one of them.
+
+    `revision` is where to go on later: a watch with `since=revision + 1` misses nothing. In the middle of a transaction
+    it is the revision before, so that such a watch repeats the transaction.
     """
 
     def __init__(self, watcher: Watcher, space: Space) -> None:
         self._watcher = watcher
         self._space = space
+        self._home = Home()
+        self._turns = Turns()
         self._events: deque[Event] = deque()
         self._has_begun = False
-        self.revision = 0  # of the last change that was read, or at which there was none
+        self._is_entered = False
+        self._is_closed = False
+        self._end: EtcdError | None = None  # why the cluster has ended it
+        # Invariant: all changes up to it were read, so a watch with `since=revision + 1` misses none.
+        self.revision = max(watcher.state.next_revision - 1, 0)
 
     def __enter__(self) -> Watch:
-        self._begin()
+        self._check_home()
+        if self._is_closed or (self._watcher.state.canceled and self._end is None):
+            raise Closed("the watch is closed: make a new one with client.watch(..., since=watch.revision + 1)")
+        if self._is_entered:
+            raise RuntimeError("the watch is in a block already: read it there, or make a new one with client.watch()")
+        self._is_entered = True
+        try:
+            if not self._has_begun:
+                self._begin()
+        except BaseException:
+            self._is_entered = False
+            raise
         return self
 
     def __exit__(self, *exc_info: object) -> None:
@@ -66,24 +89,54 @@ class Watch:
             change = changes.read(timeout=60)
         ```
         """
-        if timeout is None and not self._has_begun:
-            self._begin()
-        while not self._events:
-            try:
-                response = read_watch(self._watcher, timeout)
-            except EtcdError as error:
-                raise explain(error) from None
-            if response is None:
+        self._check_home()
+        deadline = deadline_after(timeout)
+        if not self._turns.take(timeout):
+            raise TimeoutError("another reader has waited for the next change all the time")
+        try:
+            if self._is_closed:
                 raise Closed
-            if response.canceled:
-                if response.compact_revision:
-                    compacted = Compacted()
-                    compacted.revision = response.compact_revision
-                    raise compacted
-                raise EtcdError(cancel_text(response))
-            self.revision = response.header.revision
-            self._events.extend(map(self._space.event, response.events))
-        return self._events.popleft()
+            if timeout is None and not self._has_begun:
+                self._begin()
+            while not self._events:
+                self._receive(seconds_until(deadline))
+            event = self._events.popleft()
+            revision = event.kv.mod_revision
+            # The changes of a transaction share a revision, and arrive together.
+            has_more = bool(self._events) and self._events[0].kv.mod_revision == revision
+            self.revision = revision - 1 if has_more else revision
+            return event
+        finally:
+            self._turns.give()
+
+    def _receive(self, seconds: float | None) -> None:
+        """Wait for the next response, and keep its changes."""
+        if self._end is not None:
+            raise self._end
+        try:
+            response = read_watch(self._watcher, seconds)
+        except TimeoutError:
+            self._note_start()
+            raise
+        except EtcdError as error:
+            raise explain(error) from None
+        if response is None:
+            raise Closed
+        if response.canceled:
+            self._end = cancel_error(response)
+            raise self._end
+        self._events.extend(map(self._space.event, response.events))
+
+    def _note_start(self) -> None:
+        """A watch "from now" learns from the cluster which revision that is."""
+        if not self.revision and not self._events:
+            self.revision = max(self._watcher.state.next_revision - 1, 0)
+
+    def _check_home(self) -> None:
+        if self._home.is_forked:
+            raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
+        if not self._home.is_here:
+            raise RuntimeError("the watch belongs to another event loop: make a new one with client.watch()")
 
     def _begin(self) -> None:
         """Wait until the cluster watches. Raise Unreachable if that takes longer than the client's timeout."""
@@ -92,6 +145,7 @@ class Watch:
         except EtcdError as error:
             raise explain(error) from None
         self._has_begun = True
+        self._note_start()
 
     def close(self) -> None:
         """End the watch, as the end of its block does.
@@ -101,4 +155,14 @@ class Watch:
         changes.close()
         ```
         """
-        self._watcher.close()
+        self._is_closed = True
+        self._home.call(self._watcher.close)
+
+
+def cancel_error(response: rpc.WatchResponse) -> EtcdError:
+    """Return the error for a response that ends a watch."""
+    if not response.compact_revision:
+        return EtcdError(cancel_text(response))
+    compacted = Compacted()
+    compacted.revision = response.compact_revision
+    return compacted

@@ -1,0 +1,162 @@
+"""Optimistic transactions (software transactional memory): read, compute, and write unless what was read has changed.
+
+All reads of one attempt are at one revision, and its writes are kept back until its end. So attempts are serializable.
+Only a conflict is repeated. After another error the write may have been carried out, and the caller gets that error.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import random
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import Compacted
+from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
+from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.errors import Conflict
+from etcdkit.client.operations import delete, lease_id, mod, put
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.values import KeyValue
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.aio.client import AsyncClient
+    from etcdkit.client.aio.lease import AsyncLease
+
+# In each conflict another writer succeeds. So many in a row mean, for example, that the function writes the key itself.
+ATTEMPTS_MAX: Final = 1_000
+# The pause after a conflict is random, and its bound grows: writers that have met do not meet again at once.
+PAUSE_SECONDS_STEP: Final = 0.002
+PAUSE_SECONDS_MAX: Final = 0.05
+
+
+class AsyncAttempts:
+    """The attempts of one call. Its own `timeout` covers them all; the client's covers each request."""
+
+    def __init__(self, timeout: float | None) -> None:
+        self._has_default = timeout == USE_DEFAULT
+        self._deadline = None if self._has_default else deadline_after(timeout)
+        self._conflicts = 0
+
+    @property
+    def timeout(self) -> float | None:
+        """For the next request."""
+        return USE_DEFAULT if self._has_default else seconds_until(self._deadline)
+
+    async def pause(self) -> None:
+        """Wait after a conflict. Raise Conflict if there shall be no further attempt."""
+        self._conflicts += 1
+        await sleep(random() * min(self._conflicts * PAUSE_SECONDS_STEP, PAUSE_SECONDS_MAX))
+        if self._conflicts >= ATTEMPTS_MAX or seconds_until(self._deadline) == 0:
+            raise Conflict
+
+
+class AsyncStm:
+    """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
+
+    def __init__(self, client: AsyncClient, attempts: AsyncAttempts) -> None:
+        self._client = client
+        self._attempts = attempts
+        self._revision = 0
+        self._read: dict[bytes, KeyValue | None] = {}
+        self._written: dict[bytes, KeyValue | None] = {}  # None: deleted
+        self._is_compacted = False  # a read has failed because `_revision` is removed
+        self._is_over = False
+
+    async def get(self, key: Text) -> KeyValue | None:
+        """Return a key, or None if it does not exist. After an own `put` its revisions and version are 0.
+
+        ```python
+        price = await client.transact(lambda stm: stm.get("price"))
+        ```
+        """
+        name = self._name(key)
+        if name in self._written:
+            return self._written[name]
+        while name not in self._read:
+            request = rpc.RangeRequest(key=self._client.space.key(name), revision=self._revision)
+            try:
+                answer = await self._client.call(method.KV_RANGE, request, timeout=self._attempts.timeout)
+            except Compacted:
+                self._is_compacted = True
+                raise
+            self._revision = self._revision or answer.header.revision
+            # Of first reads that run side by side, only one chooses the revision; the others are repeated.
+            if self._revision in (request.revision, answer.header.revision):
+                self._read[name] = self._client.space.kv(answer.kvs[0]) if answer.kvs else None
+        return self._read[name]
+
+    def put(self, key: Text, value: Text, *, lease: AsyncLease | int = 0) -> None:
+        """Write a key at the end.
+
+        ```python
+        await client.transact(lambda stm: stm.put("price", "12"))
+        ```
+        """
+        name = self._name(key)
+        self._written[name] = KeyValue(name, _checked(value), 0, 0, 0, lease_id(lease))
+
+    def delete(self, key: Text) -> None:
+        """Delete a key at the end.
+
+        ```python
+        await client.transact(lambda stm: stm.delete("price"))
+        ```
+        """
+        self._written[self._name(key)] = None
+
+    def _name(self, key: Text) -> bytes:
+        if self._is_over:
+            raise RuntimeError("the transaction is over: use it only inside the function that transact() calls")
+        return to_bytes(key)
+
+    async def _commit(self) -> bool:
+        if not self._written:
+            return True
+        txn = self._client.txn()
+        txn.when(*(mod(key) == (found.mod_revision if found else 0) for key, found in self._read.items()))
+        txn.then(*(put(key, kv.value, lease=kv.lease) if kv else delete(key) for key, kv in self._written.items()))
+        return (await txn.commit(timeout=self._attempts.timeout)).succeeded
+
+
+def _checked(value: Text) -> bytes:
+    if not isinstance(value, str | bytes):  # protobuf would take None as an empty value
+        raise TypeError(f"the new value must be text or bytes, not {type(value).__name__}")
+    return to_bytes(value)
+
+
+async def run_transaction(
+    client: AsyncClient, work: Callable[[AsyncStm], AsyncOutcome[Value]], timeout: float | None
+) -> Value:
+    """See `AsyncClient.transact`."""
+    attempts = AsyncAttempts(timeout)
+    while True:
+        stm = AsyncStm(client, attempts)
+        try:
+            result: Value = await resolve(work(stm))
+            if not stm._is_compacted and await stm._commit():
+                return result
+        except Compacted:
+            if not stm._is_compacted:
+                raise
+        finally:
+            stm._is_over = True
+        await attempts.pause()
+
+
+async def update_key(
+    client: AsyncClient, key: Text, change: Callable[[KeyValue | None], AsyncOutcome[Text]], timeout: float | None
+) -> KeyValue:
+    """See `AsyncClient.update`."""
+    attempts = AsyncAttempts(timeout)
+    while True:
+        old = await client.get(key, timeout=attempts.timeout)
+        value = _checked(await resolve(change(old)))
+        if old is None:
+            if revision := await client.put_new(key, value, timeout=attempts.timeout):
+                return KeyValue(to_bytes(key), value, revision, revision, 1, 0)
+        elif revision := await client.replace(old, value, timeout=attempts.timeout):
+            return old._replace(value=value, mod_revision=revision, version=old.version + 1)
+        await attempts.pause()

@@ -1,0 +1,130 @@
+# Generated from client/aio/hold.py by tools/generate_sync_client.py. Do not edit.
+"""A key with a lease of its own, from taking to release: the common part of locks, semaphores, jobs and registrations.
+
+    begin    grants the lease, lets the subclass take a key with it, and watches that key
+    end      revokes the lease, which deletes the key
+
+A hold is used once. `lost` is that of its lease, and is also set when the key is deleted.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.errors import LeaseLost, explain
+from etcdkit.client.log import LOG
+from etcdkit.client.operations import Condition, IsHeld
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.request import range_request, watch_request
+from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
+from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
+from etcdkit.client.sync.runtime import Background, Flag, read_watch
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.watch import Watcher
+    from etcdkit.client.sync.client import Client
+
+# Most holds are over sooner, and so cost no watch and no connection for it.
+WATCH_AFTER_SECONDS: Final = 0.2
+# A busy member needs so long for an answer, however short the TTL is.
+ATTEMPT_SECONDS_MIN: Final = 1.0
+
+
+def attempt_seconds(ttl: int) -> float:
+    """Return the time for one request in the background: if a member hangs, another one is asked within the TTL."""
+    return max(ttl / KEEP_ALIVES_PER_TTL, ATTEMPT_SECONDS_MIN)
+
+
+class Hold(ABC):
+    """What one holder has."""
+
+    def __init__(self, client: Client, ttl: int) -> None:
+        self._client = client
+        self._lease = Lease(client, ttl)
+        self._key = b""  # with its namespace
+        self._revision = 0
+        self._guarding: Background | None = None
+        self._watcher: Watcher | None = None
+        self._deletes_key = False  # the holder itself does: no cause for a warning
+
+    @property
+    def lost(self) -> Flag:
+        """Is set when it has ended, or may have gone to another client: `lost.is_set()`."""
+        return self._lease.lost
+
+    @property
+    def revision(self) -> int:
+        """The revision at which its key was written."""
+        if not self._revision:
+            raise RuntimeError("it was never held: use it in its block, or after acquire()")
+        return self._revision
+
+    @property
+    def is_held(self) -> Condition:
+        """The condition for `txn().when(...)` that it is still held when the cluster carries out the transaction."""
+        return IsHeld(self._key, self.revision)
+
+    @abstractmethod
+    def _take(self) -> tuple[bytes, int]:
+        """Write a key with the lease, and wait until it counts; return the key and the revision of that write."""
+
+    def _begin(self) -> None:
+        self._lease.__enter__()
+        try:
+            key, revision = self._take()
+            if self.lost.is_set():
+                raise LeaseLost
+            self._key, self._revision = key, revision
+            self._guarding = Background(self._guard, f"hold {key!r}")
+        except BaseException as error:
+            self._lease.__exit__()
+            if isinstance(error, EtcdError):
+                raise explain(error) from None
+            raise
+
+    def _end(self) -> None:
+        """Idempotent. A forked process leaves the hold to its parent."""
+        try:
+            if self._guarding is not None:
+                self._guarding.stop(self._close_watch)
+        finally:
+            self._lease.__exit__()
+
+    def _close_watch(self) -> None:
+        if self._watcher is not None:
+            self._watcher.close()
+
+    def _guard(self, stopping: Flag) -> None:
+        """Set `lost` when the key is deleted."""
+        pause = WATCH_AFTER_SECONDS
+        try:
+            while not stopping.wait_for(pause) and not self.lost.is_set():
+                pause = RETRY_SECONDS
+                try:
+                    if self._wait_deleted(stopping) and not (stopping.is_set() or self.lost.is_set()):
+                        if not self._deletes_key:
+                            LOG.warning("%r is lost: its key was deleted", self._key)
+                        self.lost.set()
+                except EtcdError as error:
+                    LOG.debug("%r is not watched, trying again: %s", self._key, error.reason or error)
+        finally:
+            if not stopping.is_set():
+                self.lost.set()  # the event loop ends before the hold
+
+    def _wait_deleted(self, stopping: Flag) -> bool:
+        """Return True when the key is deleted; False if the watch has ended before."""
+        request = range_request(self._key, keys_only=True)
+        found = self._client.call(method.KV_RANGE, request, timeout=attempt_seconds(self._lease.ttl))
+        if not found.kvs or found.kvs[0].create_revision > self._revision:
+            return True
+        self._watcher = self._client.open_watch(
+            watch_request(self._key, start_revision=found.header.revision + 1, filters=[rpc.WatchCreateRequest.NOPUT])
+        )
+        try:
+            response = None if stopping.is_set() else read_watch(self._watcher, None)
+            return response is not None and bool(response.events)
+        finally:
+            self._watcher.close()

@@ -1,0 +1,52 @@
+# Generated from client/aio/pages.py by tools/generate_sync_client.py. Do not edit.
+"""Reads a range of any size in pages, all at one revision."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final, get_args
+
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.values import Order
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+PAGE_KEYS: Final = 1_000
+
+
+def sorted_range(order: Order, *, reverse: bool) -> rpc.RangeRequest:
+    """Return a request for keys in this order, without its range."""
+    if order not in get_args(Order):
+        raise ValueError(f"unknown order {order!r}: use one of {', '.join(get_args(Order))}")
+    if order == "key" and not reverse:
+        return rpc.RangeRequest()  # the natural order; asking for it would only make the member sort
+    direction = rpc.RangeRequest.DESCEND if reverse else rpc.RangeRequest.ASCEND
+    return rpc.RangeRequest(sort_target=rpc.RangeRequest.SortTarget.Value(order.upper()), sort_order=direction)
+
+
+def read_pages(
+    client: Client,
+    request: rpc.RangeRequest,
+    *,
+    page: int = PAGE_KEYS,
+    limit: int | None = None,
+    timeout: float | None = USE_DEFAULT,
+) -> Iterator[rpc.RangeResponse]:
+    """Yield the answers for up to `limit` keys. Only the order of keys has pages: no other can be continued."""
+    has_pages = request.sort_target == rpc.RangeRequest.KEY and page > 0
+    while True:
+        request.limit = min(page, limit or page) if has_pages else limit or 0
+        answer = client.call(method.KV_RANGE, request, timeout=timeout)
+        yield answer
+        if limit is not None:
+            limit -= len(answer.kvs)
+        if not answer.more or limit == 0:
+            return
+        if request.sort_order == rpc.RangeRequest.DESCEND:
+            request.range_end = answer.kvs[-1].key
+        else:
+            request.key = answer.kvs[-1].key + b"\0"
+        request.revision = request.revision or answer.header.revision

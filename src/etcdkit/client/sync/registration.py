@@ -1,0 +1,109 @@
+# Generated from client/aio/registration.py by tools/generate_sync_client.py. Do not edit.
+"""A key that exists while its block runs, and is written again with a new lease whenever it was lost."""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.log import LOG
+from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.hold import Hold, attempt_seconds
+from etcdkit.client.sync.lease import RETRY_SECONDS
+from etcdkit.client.sync.runtime import Background, Flag
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+
+class RegistrationHold(Hold):
+    """The key with one lease."""
+
+    def __init__(self, client: Client, name: bytes, value: bytes, ttl: int, timeout: float) -> None:
+        super().__init__(client, ttl)
+        self._name = name
+        self._value = value
+        self._timeout = timeout
+
+    def _take(self) -> tuple[bytes, int]:
+        revision = self._client.put(self._name, self._value, lease=self._lease, timeout=self._timeout)
+        return self._client.space.key(self._name), revision
+
+
+class Registration:
+    """The key exists when the block begins, and is deleted at its end, or `ttl` seconds after a crash.
+
+    ```python
+    with client.register("services/web/a", "10.0.0.7:8080", ttl=10) as registration:
+        print("listed" if registration.is_registered else "coming back")
+    ```
+
+    If its lease expires or the key is deleted, it is written again as soon as the cluster answers. A value that another
+    client has written over it stays until that key is deleted.
+    """
+
+    def __init__(self, client: Client, key: Text, value: Text, ttl: int) -> None:
+        self._client = client
+        self._key = to_bytes(key)
+        self._value = to_bytes(value)
+        self._ttl = ttl
+        self._in_block = threading.Lock()  # never waited for
+        self._hold: RegistrationHold | None = None
+        self._keeping: Background | None = None
+
+    @property
+    def is_registered(self) -> bool:
+        """Whether the key exists, as far as this process knows."""
+        return self._hold is not None and not self._hold.lost.is_set()
+
+    def __enter__(self) -> Registration:
+        if not self._in_block.acquire(blocking=False):
+            raise RuntimeError("the registration is in a block already: enter it only once at a time")
+        try:
+            self._hold = self._register(USE_DEFAULT)
+            self._keeping = Background(self._keep, f"registration {self._key!r}")
+        except BaseException:
+            self._in_block.release()
+            raise
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        keeping, self._keeping = self._keeping, None
+        if keeping is None:
+            return
+        try:
+            keeping.stop(self._wake)
+        finally:
+            hold, self._hold = self._hold, None
+            self._in_block.release()
+            if hold is not None:
+                hold._end()
+
+    def _wake(self) -> None:
+        if self._hold is not None:
+            self._hold.lost.set()
+
+    def _register(self, timeout: float) -> RegistrationHold:
+        hold = RegistrationHold(self._client, self._key, self._value, self._ttl, timeout)
+        hold._begin()
+        return hold
+
+    def _keep(self, stopping: Flag) -> None:
+        while (old := self._hold) is not None and not stopping.is_set():
+            old.lost.wait()
+            if stopping.is_set():
+                return
+            try:
+                new = self._register(attempt_seconds(self._ttl))
+            except EtcdError as error:
+                LOG.warning("%r is not registered, trying again: %s", self._key, error)
+                stopping.wait_for(RETRY_SECONDS)
+                continue
+            if not stopping.is_set():
+                self._hold = new
+                LOG.info("%r is registered again", self._key)
+            if stopping.is_set():  # the block has ended meanwhile, and may not have seen the new one
+                new._end()
+            old._end()  # only now: if its lease still lived, the key was never missing

@@ -1,0 +1,139 @@
+# Generated from client/aio/semaphore.py by tools/generate_sync_client.py. Do not edit.
+"""A semaphore: the queue of a lock (see `sync.queue`), whose first `limit` places are holders."""
+
+from __future__ import annotations
+
+import os
+import threading
+from typing import TYPE_CHECKING
+
+from etcdkit.client.errors import LeaseLost
+from etcdkit.client.operations import Condition
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.request import range_request, watch_request
+from etcdkit.client.space import Text
+from etcdkit.client.sync.hold import Hold
+from etcdkit.client.sync.lock import wait_seconds
+from etcdkit.client.sync.queue import Queue
+from etcdkit.client.sync.runtime import Flag, current_caller
+from etcdkit.client.sync.waiting import WaitingCalls
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+
+class Slot(Hold):
+    """What one holder of a semaphore has, with `lost` and `is_held` as a lock has them."""
+
+    def __init__(self, client: Client, name: bytes, limit: int, ttl: int, timeout: float | None) -> None:
+        super().__init__(client, ttl)
+        self._name = name
+        self._limit = limit
+        self._calls = WaitingCalls(client, self._lease, timeout)
+        self._caller = current_caller()
+        self._pid = os.getpid()
+
+    def _take(self) -> tuple[bytes, int]:
+        queue = Queue(self._calls, self._name)
+        place = queue.enter(self._lease.id)
+        request = range_request(queue.prefix, prefix=True, limit=self._limit, keys_only=True)
+        request.max_create_revision = place.revision - 1
+        while len((ahead := self._calls.call(method.KV_RANGE, request)).kvs) >= self._limit:
+            since, deletions = ahead.header.revision + 1, [rpc.WatchCreateRequest.NOPUT]
+            self._calls.wait_change(watch_request(queue.prefix, prefix=True, start_revision=since, filters=deletions))
+        if queue.check_still_there(place) is None:
+            raise LeaseLost
+        return place.key, place.revision
+
+
+def _own(slots: list[Slot]) -> list[Slot]:
+    """Return those that the calling thread or task has taken."""
+    return [slot for slot in tuple(slots) if slot._caller is current_caller() and slot._pid == os.getpid()]
+
+
+class Semaphore:
+    """A lock for up to `limit` holders, in the order of arrival. All its users must give the same limit.
+
+    ```python
+    with client.semaphore("downloads", 3) as slot:
+        client.txn().when(slot.is_held).then(put("downloaded", "cat.png")).commit()
+    ```
+
+    As with Python's own semaphores, one object can be used again and shared: each block has a slot of its own.
+    """
+
+    def __init__(self, client: Client, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
+        if not isinstance(limit, int) or limit < 1:
+            raise ValueError(f"limit is a number of holders, at least 1; not {limit!r}")
+        self._client = client
+        self._name = client.space.key(name)
+        self._limit = limit
+        self._ttl = ttl
+        self._timeout = timeout
+        self._guard = threading.Lock()  # never held while waiting
+        self._of_blocks: list[Slot] = []
+        self._acquired: list[Slot] = []
+
+    @property
+    def lost(self) -> Flag:
+        """That of the newest slot of the calling thread or task."""
+        return self._own_slot().lost
+
+    @property
+    def is_held(self) -> Condition:
+        """That of the newest slot of the calling thread or task."""
+        return self._own_slot().is_held
+
+    def __enter__(self) -> Slot:
+        if self._timeout is None and len(_own(self._of_blocks)) >= self._limit:
+            raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
+        return self._take(self._of_blocks, self._timeout)
+
+    def __exit__(self, *exc_info: object) -> None:
+        self._give(self._of_blocks)
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
+
+        ```python
+        downloads = client.semaphore("downloads", 3)
+        has_slot = downloads.acquire(timeout=5)
+        ```
+        """
+        try:
+            self._take(self._acquired, wait_seconds(blocking, timeout, self._timeout))
+        except TimeoutError:
+            return False
+        return True
+
+    def release(self) -> None:
+        """Give up a slot from `acquire`; any thread or task may do that. Raise RuntimeError if there is none.
+
+        ```python
+        downloads.release()
+        ```
+        """
+        self._give(self._acquired)
+
+    def _own_slot(self) -> Slot:
+        own = _own(self._of_blocks + self._acquired)
+        if not own:
+            raise RuntimeError("the caller has no slot of the semaphore: use it in its block, or after acquire()")
+        return max(own, key=lambda slot: slot.revision)
+
+    def _take(self, slots: list[Slot], seconds: float | None) -> Slot:
+        slot = Slot(self._client, self._name, self._limit, self._ttl, seconds)
+        slot._begin()
+        with self._guard:
+            slots.append(slot)
+        return slot
+
+    def _give(self, slots: list[Slot]) -> None:
+        """End the caller's newest slot; if it has none, because another thread or task took it, the oldest."""
+        with self._guard:
+            if not slots:
+                raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
+            slot = next(reversed(_own(slots)), slots[0])
+            slots.remove(slot)
+        slot._end()
