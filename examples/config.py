@@ -8,25 +8,24 @@
 
 import os
 import sys
+import threading
 from contextlib import suppress
 
-from etcdkit import Client, Compacted
+from etcdkit import Client
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 
 
 def follow(client: Client) -> None:
-    while True:
-        revision, settings = client.read_all()
-        print("# configuration at revision", revision)
-        for setting in settings:
-            print(setting.name, "=", setting.text)
-        sys.stdout.flush()
-
-        # Wait for the first change after what was read, also if it has come already. Then read everything again: this
-        # is right after any number of changes.
-        with suppress(Compacted), client.watch(prefix="", since=revision + 1) as changes:
-            changes.read()
+    changed = threading.Event()
+    with client.mirror("", on_change=lambda events: changed.set()) as settings:
+        while True:
+            changed.clear()
+            print("# configuration at revision", settings.revision)
+            for name, setting in sorted(settings.items()):  # all at one revision, and without a request
+                print(name, "=", setting.text)
+            sys.stdout.flush()
+            changed.wait()
 
 
 def main() -> None:

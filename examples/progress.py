@@ -39,7 +39,7 @@ def main() -> None:
         match sys.argv[1:]:
             case ["report", job, step]:
                 # Not renewed: it expires unless the job reports again.
-                client.put(job, step, lease=client.rpc.lease.grant(TTL).ID)
+                client.put(job, step, lease=client.grant_lease(TTL))
             case ["watch"]:
                 watch(client)
             case _:

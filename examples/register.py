@@ -2,37 +2,27 @@
 
     .venv/bin/python examples/register.py web1 127.0.0.1:8001
 
-The key belongs to a lease of TTL seconds, which the client renews. After a crash nobody does, and the key expires.
+The key belongs to a lease of TTL seconds, which the client renews. After a crash nobody does, and the key expires. If
+it expires all the same, because etcd was away for too long, the client writes it again.
 """
 
 import os
+import signal
 import sys
-import time
 from contextlib import suppress
 
-from etcdkit import Client, EtcdError
+from etcdkit import Client
 
 ETCD = os.environ.get("ETCD", "http://127.0.0.1:2379")
 TTL = int(os.environ.get("TTL", "10"))
 
 
-def register(client: Client, name: str, address: str) -> None:
-    """List the service. Return if the lease has expired all the same: etcd was away for too long."""
-    with client.lease(TTL) as lease:  # at a normal end the service leaves at once
-        client.put(f"services/{name}", address, lease=lease)
-        print(address, "is registered", flush=True)
-        lease.lost.wait()
-
-
 def main() -> None:
     name, address = sys.argv[1:]
-    with suppress(KeyboardInterrupt), Client(ETCD) as client:
-        while True:
-            try:
-                register(client, name, address)
-            except EtcdError as error:
-                print(error, file=sys.stderr)
-                time.sleep(1)
+    with suppress(KeyboardInterrupt), Client(ETCD, timeout=None) as client:  # no limit: it waits until etcd is there
+        with client.register(f"services/{name}", address, ttl=TTL):  # at a normal end the service leaves at once
+            print(address, "is registered", flush=True)
+            signal.pause()
 
 
 if __name__ == "__main__":

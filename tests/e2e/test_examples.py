@@ -250,6 +250,28 @@ def test_jobs_are_taken_once_and_in_order(examples: Examples) -> None:
     assert [examples.run("work_queue", "take") for _ in jobs] == [[job] for job in jobs]
 
 
+@pytest.mark.parametrize("examples", ["py-ours"], indirect=True)
+def test_no_money_is_lost_between_accounts(examples: Examples) -> None:
+    assert examples.run("accounts", "deposit", "anna", "10") == ["anna: 10"]
+    moves = [examples.start("accounts", "move", "anna", "bert", "4") for _ in range(3)]
+    assert sorted(move.process.wait(PATIENCE_SECONDS) for move in moves) == [0, 0, 1]
+    assert (examples.read("accounts/anna"), examples.read("accounts/bert")) == ("2", "8")
+    assert examples.run("accounts", "audit") == ["total: 10"] and examples.read("audits/total") == "10"
+
+
+@pytest.mark.parametrize("examples", ["py-ours"], indirect=True)
+def test_no_more_commands_run_than_there_are_slots(examples: Examples) -> None:
+    holders = [examples.start("slots", "two", "2", "bash", "-c", "echo runs; exec sleep 3600") for _ in range(2)]
+    for holder in holders:
+        holder.wait_line("runs")
+    third = examples.start("slots", "two", "2", "echo", "runs")
+    with Client(examples.member.client_url) as client:
+        wait_until("it waits", lambda: client.count("slots/two/") == 3)
+    assert third.lines() == []
+    holders[0].end(signal.SIGINT)
+    third.wait_line("runs")
+
+
 def test_the_progress_of_jobs_is_seen(examples: Examples) -> None:
     examples.run("progress", "report", "early", "1%")
     watch = examples.start("progress", "watch")
