@@ -70,3 +70,16 @@ def test_nothing_is_done_while_a_member_is_down(cluster: RunningCluster) -> None
         cluster.wait_until_healthy()
     assert (done.returncode, done.stdout) == (1, "")
     assert f"member[http://{stopped.endpoint}] does not answer" in done.stderr
+
+
+@pytest.mark.slow
+def test_a_learner_is_skipped(cluster: RunningCluster, request: pytest.FixtureRequest) -> None:
+    is_real = request.node.callspec.params["cluster"] == "real"
+    learner = cluster.add_member(learner=True, binary=None if is_real else ours_binary("etcd"))
+    cluster.wait_until(lambda: learner.endpoint in cluster.ctl("member", "list"))
+
+    done = ctl(cluster.members[0].endpoint, *ROLLING, "--disarm")
+
+    assert done.returncode == 0, done.stderr
+    assert f"Skipped etcd member[http://{learner.endpoint}]: a learner" in done.stdout
+    assert done.stdout.count("Finished defragmenting") == 3

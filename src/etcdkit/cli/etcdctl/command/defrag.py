@@ -78,6 +78,8 @@ def run_rolling(session: Session) -> None:
         raise Exit(BAD_ARGS, f"--min-free: {error}") from None
     done: set[int] = set()
     members = _check_members(session, 0.0)
+    for learner in _list_learners(session):
+        print(f"Skipped etcd member[{learner}]: a learner cannot be defragmented", flush=True)
     if _list_full(session):
         # Such a cluster takes no writes, and without them members do not report the space that a compaction gave free.
         min_free = MinFree(0, False)
@@ -110,11 +112,14 @@ def _defragment(session: Session, member: MemberState, min_free: MinFree) -> boo
 
 
 def _check_members(session: Session, patience_seconds: float) -> list[MemberState]:
-    """Return all members, when all are healthy. Raise Exit if that takes too long."""
+    """Return all voters, when all are healthy. Raise Exit if that takes too long.
+
+    Learners are no part of a majority, so their health does not matter here.
+    """
     deadline = time.monotonic() + patience_seconds
     while True:
         try:
-            found = session.client().cluster.member_list().members
+            found = [member for member in session.client().cluster.member_list().members if not member.isLearner]
             corrupt = {
                 alarm.memberID for alarm in session.client().maintenance.alarms().alarms if alarm.alarm == rpc.CORRUPT
             }
@@ -139,8 +144,7 @@ def _ask_member(session: Session, member: rpc.Member, is_corrupt: bool) -> Membe
         status = client.maintenance.status()
         if not status.leader:
             problem = "has no leader"
-        if not status.isLearner:
-            _read(client)
+        _read(client)
     except EtcdError as error:
         return MemberState(member.ID, endpoint, problem=f"does not answer: {error}")
     finally:
@@ -155,6 +159,15 @@ def _read(client: RpcClient) -> None:
         client.kv.get(HEALTH_KEY)
     except PermissionDenied:
         pass
+
+
+def _list_learners(session: Session) -> list[str]:
+    """Return the endpoint of each learner, or its id if it has never started."""
+    try:
+        members = session.client().cluster.member_list().members
+    except EtcdError as error:
+        raise Exit(ERROR, f"failed to list members: {error}") from None
+    return [next(iter(member.clientURLs), format_id(member.ID)) for member in members if member.isLearner]
 
 
 def _list_full(session: Session) -> list[int]:
