@@ -22,6 +22,7 @@ from tests.reference import (
     reference_binary,
     start_reference_etcd,
 )
+from tests.reference_cluster import start_reference_cluster
 
 UNITS: Final = REPOSITORY / "contrib/systemd"
 
@@ -90,6 +91,29 @@ def test_with_every_it_goes_on(server: RunningEtcd, tmp_path: Path) -> None:
         process.communicate(timeout=PATIENCE_SECONDS)
     assert sum(line.startswith("Snapshot saved at ") for line in printed) >= 4
     assert 3 <= len(list_archives(tmp_path)) <= 4
+
+
+@pytest.mark.slow
+def test_the_last_member_of_a_lost_majority_gives_a_snapshot(tmp_path: Path) -> None:
+    with start_reference_cluster(tmp_path, 2) as cluster:
+        last, lost = cluster.members
+        cluster.ctl("put", "key", "value")
+        cluster.wait_until(lambda: ctl(last.endpoint, "get", "key").stdout == "key\nvalue\n")
+        lost.kill()
+        cluster.wait_until(lambda: "no leader" in ctl(last.endpoint, "endpoint", "status").stdout)
+
+        done = ctl(last.endpoint, "snapshot", "save", f"{tmp_path}/saved")
+
+    assert done.returncode == 0, done.stderr
+    assert utl("get", f"{tmp_path}/saved", "key") == "value\n"
+
+
+@pytest.mark.parametrize("name", ["etcd-backup.service", "etcd-archive.service"])
+def test_a_collector_can_reach_the_folder_of_a_unit(name: str) -> None:
+    """systemd moves the folder of a dynamic user below one of mode 0700."""
+    settings = dict(line.split("=", 1) for line in (UNITS / name).read_text().splitlines() if line[:1].isupper())
+    assert "DynamicUser" not in settings and settings["StateDirectoryMode"] == "0755"
+    assert f"\nu {settings['User']} " in (UNITS / "etcd-backup.sysusers").read_text()
 
 
 def test_systemd_takes_the_units(tmp_path: Path) -> None:

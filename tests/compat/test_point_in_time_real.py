@@ -22,8 +22,8 @@ import pytest
 
 from etcdkit.cli.etcdutl.archive.contents import Contents
 from etcdkit.cli.etcdutl.archive.folder import Archive, list_archives
+from etcdkit.cli.etcdutl.archive.timeline import format_time, read_records
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.cli.etcdutl.point_in_time import format_time, read_records
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation, delete_request, put_request
 from tests.compat.test_backup_real import ctl

@@ -43,7 +43,7 @@ mount --bind . /var/lib
 echo nameserver 127.0.0.1 >resolv.conf; mount --bind resolv.conf /etc/resolv.conf
 stop() { { kill $(jobs -p); wait; } 2>/dev/null; true; }
 OTHER=http://10.1.0.1:2379
-# What was written last has its time in an archive only after some seconds, unless the command runs once.
+# A time can be restored only if an archive was made after it.
 archive_last() { etcdctl put last value; etcdctl snapshot save --incremental /var/lib/etcd-archive; } >/dev/null
 other_member() {
   etcd --data-dir /var/lib/etcd --log-level error --listen-client-urls $OTHER --advertise-client-urls $OTHER &
@@ -53,7 +53,10 @@ other_member() {
 # What the commands of a page find.
 BEFORE: Final = {
     "docs/backup.md": r"""
-mkdir etcd-backup; touch etcd-backup/etcd-20250101T0000{10..37}.123Z-1.db
+# If rclone is not installed, a stand-in checks its arguments.
+export RCLONE_CONFIG_REMOTE_TYPE=alias RCLONE_CONFIG_REMOTE_REMOTE=$PWD/remote RCLONE_CONFIG=/dev/null PATH=$PATH:$PWD
+printf '#!/bin/sh\n[ "$1" = copy ] && [ -f "$2" ]\n' >rclone; chmod +x rclone
+mkdir -m 755 etcd-backup; touch etcd-backup/etcd-20250101T0000{10..37}.123Z-1.db
 etcdctl snapshot save --keep=28 etcd-backup
 KEY=/registry/configmaps/default/settings
 printf 'k8s\0\n\017\n\02v1\022\011ConfigMap\022\014\n\n\n\010settings' | etcdctl put $KEY
@@ -84,7 +87,7 @@ UNTIL: Final = {
     " dashboard": "grep secret seen",
     " --every=": "etcdctl put key value; [ $(grep -c saved seen) -gt 1 ]",
 }
-INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(archive_last; date -u +%FT%T.%3NZ)"}
+INSTEAD: Final = {"--every=10m": "--every=1s", "2026-01-31T12:00Z": "$(date -u +%FT%T.%3NZ; archive_last)"}
 
 LOG_LINE: Final = re.compile(r'^(\{"level"|\d{4}-\d\d-\d\d[T ]).*\n', re.MULTILINE)
 # Times, sizes, revisions and ports.

@@ -37,14 +37,18 @@ BACKUP_FLAGS: Final = (
     CommandFlag(
         "incremental", BOOL, "false", "save into a folder only what is new since the last archive, with its times"
     ),
-    CommandFlag("full-every", DURATION, "24h", "with --incremental: the time between two full archives"),
+    CommandFlag(
+        "full-every", DURATION, "24h", "the time between two full archives, with --incremental or from a timer"
+    ),
+    CommandFlag("after-save", STRING, "", "save into a folder, and run this program with the path of each new archive"),
     CommandFlag(
         "metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"
     ),
 )
 
 SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a folder. Each archive is read
-back and checked before it gets its name, and old ones are removed only after that."""
+back and checked before it gets its name, and old ones are removed only after that. If the cluster was restored or
+emptied, its old archives are not removed early, and the last of them never."""
 
 SNAPSHOT: Final = Command(
     "snapshot",

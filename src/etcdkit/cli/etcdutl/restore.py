@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Final
 
@@ -41,11 +42,10 @@ START_PREFIX: Final = "error setting up initial cluster: "
 class Restoration:
     """One run of the command."""
 
-    def __init__(self, flags: ParsedFlags, print_error: Callable[[str], None], archive: Path | None = None) -> None:
-        """`archive`: a temporary one, made for a point in time."""
+    def __init__(self, flags: ParsedFlags, print_error: Callable[[str], None]) -> None:
         self._print_error = print_error
-        self._snapshot = str(archive or flags.arguments[0])
-        point = [f"--{name}={flags.value(name)}" for name in ("at", "revision") if flags.is_given(name)]
+        self._snapshot = flags.arguments[0]
+        point = [f"--{name}={flags.value(name)}" for name in ("history", "at", "revision") if flags.is_given(name)]
         # What must be typed to restore the same again.
         self._source = shlex.join([flags.arguments[0], *point])
         self._name = flags.string("name")
@@ -62,11 +62,19 @@ class Restoration:
         self._data_dir = flags.string("data-dir") or f"{self._name}.etcd"
         self._wal_dir = flags.string("wal-dir") or os.path.normpath(os.path.join(self._data_dir, "member", "wal"))
 
-    def run(self) -> None:
-        """Create the directories, or end the program with an error."""
+    def run(self, make_archive: Callable[[Path], AbstractContextManager[Path]] | None = None) -> None:
+        """Create the directories, or end the program with an error.
+
+        `make_archive` gives a temporary archive to restore instead of the argument; it may use the data directory.
+        """
         check_not_left_behind(self._snapshot)
         new_cluster = self._plan()
         self._check_folders()
+        with make_archive(Path(self._data_dir)) if make_archive else nullcontext(self._snapshot) as snapshot:
+            self._snapshot = str(snapshot)
+            self._restore_and_log(new_cluster)
+
+    def _restore_and_log(self, new_cluster: NewCluster) -> None:
         places = {
             "path": self._snapshot,
             "wal-dir": self._wal_dir,

@@ -12,7 +12,8 @@ REVISION_FLAG: Final = CommandFlag("revision", INT, "0", "as of this revision (0
 # Flags of `restore` whose argument is a folder of archives.
 POINT_FLAGS: Final = (
     CommandFlag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
-    CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision"),
+    CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision (0: the last one)"),
+    CommandFlag("history", INT, "0", "from a folder of archives: this history, as `snapshot ls` numbers them"),
 )
 
 ARCHIVE_COMMANDS: Final = (
@@ -31,7 +32,7 @@ ARCHIVE_COMMANDS: Final = (
     Command(
         "ls",
         "<filename> [prefix]",
-        "Lists the keys in a snapshot",
+        "Lists the keys in a snapshot, or the histories in a folder of archives",
         flags=(
             REVISION_FLAG,
             CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),

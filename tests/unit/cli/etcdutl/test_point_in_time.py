@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -9,8 +10,9 @@ import pytest
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.archive.contents import Contents
 from etcdkit.cli.etcdutl.archive.folder import archive_name
+from etcdkit.cli.etcdutl.archive.timeline import format_time
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.cli.etcdutl.point_in_time import format_time, parse_time
+from etcdkit.cli.etcdutl.point_in_time import parse_time
 from tests.unit.cli.etcdutl.archive.archives import put, write_archive
 
 
@@ -39,8 +41,39 @@ def test_full_archives_alone_have_times_too(tmp_path: Path, capfd: pytest.Captur
     printed = capfd.readouterr()
     assert "Restoring revision 2, recorded at 1970-01-01T00:02:00.000Z" in printed.out
     assert f"snapshot restore {folder} --at=1970-01-01T00:02:59Z --data-dir=" in printed.err, "for the other members"
+    assert "Warning: revisions 3 to 3 are left out" in printed.err
     assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"2"]
     assert sorted(path.name for path in tmp_path.iterdir()) == ["archives", "data"]
+
+
+@pytest.mark.parametrize(
+    ("words", "text"),
+    [
+        (["--at=1970-01-01T00:02:01Z"], "history 1 covers 1970-01-01T00:02:00.000Z to 1970-01-01T00:02:00.000Z"),
+        (["--at=1970-01-01T00:01:59Z"], "do not cover"),
+        (["--history=2"], "there is no history 2"),
+        (["--revision=-1"], "negative"),
+        ([], "is a folder of archives"),
+    ],
+)
+def test_what_the_folder_lacks_is_refused(words: list[str], text: str, tmp_path: Path) -> None:
+    (tmp_path / "archives").mkdir()
+    write_archive(tmp_path / "archives" / archive_name(120_000, None, 2), [put(2, b"a", b"1")])
+    with pytest.raises(Exit, match=text):
+        restore(tmp_path / "archives", *words)
+    assert not (tmp_path / "data").exists()
+
+
+def test_nothing_is_written_beside_the_data_directory(tmp_path: Path) -> None:
+    """Its owner may have no right to."""
+    for name in ("archives", "data"):
+        (tmp_path / name).mkdir()
+    write_archive(tmp_path / "archives" / archive_name(0, None, 2), [put(2, b"a", b"1")])
+    os.utime(tmp_path, (0, 0))
+
+    assert restore(tmp_path / "archives", "--revision=2") == 0
+
+    assert tmp_path.stat().st_mtime == 0 and os.listdir(tmp_path / "data") == ["member"]
 
 
 @pytest.mark.parametrize(

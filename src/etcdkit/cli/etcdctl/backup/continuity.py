@@ -1,56 +1,58 @@
-"""Checks whether a cluster can continue the history of an archive; otherwise the next archive must be full.
+"""Checks whether a cluster continues the history of the archives; otherwise the next archive must be full.
 
-The last change in the archives must be in the cluster, too, at the same revision. It is not if the cluster was restored
-from an older backup: then the same revisions mean other changes.
+It does if it has exactly the archived keys at the last archived revision. Less proves nothing: a cluster that was
+restored or emptied uses the same revisions for other changes.
 """
 
 from __future__ import annotations
 
-from pathlib import Path
+from collections.abc import Iterator
+from typing import Final, NamedTuple
 
 from etcdkit.base.errors import Compacted, FutureRev
-from etcdkit.cli.etcdutl.archive.folder import Archive
+from etcdkit.cli.etcdutl.archive.key_state import KeyState, digest_key
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.pb import kv_pb2
-from etcdkit.storage.bolt.reader import BoltReader, Item
-from etcdkit.storage.schema import buckets
-from etcdkit.storage.schema.revisions import is_tombstone
+
+# One read asks for so much, so that it keeps no member busy for long.
+PAGE_KEYS_MAX: Final = 1000
+PAGE_BYTES_MAX: Final = 1024 * 1024
+# As the beginning of a range: the first key. As its end: no end.
+ALL_KEYS: Final = b"\0"
 
 
-def find_break(client: RpcClient, archives: list[Archive]) -> str:
-    """Return why the newest archive cannot be continued; empty if it can. Raise EtcdError or StorageError."""
-    if not archives:
-        return "there is no archive yet"
-    revision = archives[-1].revision
-    last = find_last_change(archives)
-    if last is None:
-        return "the archives have no change"
-    name, value = last
-    kv = kv_pb2.KeyValue.FromString(value)
+class Break(NamedTuple):
+    """Why the archives cannot be continued."""
+
+    reason: str
+    ends_history: bool = False
+
+
+def history_ended(sign: str) -> Break:
+    return Break(f"{sign}: the cluster was restored, emptied or replaced", ends_history=True)
+
+
+def find_break(client: RpcClient, state: KeyState) -> Break | None:
+    """Compare the cluster with the archived keys. Raise EtcdError."""
     try:
-        found = client.kv.get(kv.key, revision=revision).kvs
+        for begin, end, keys in _list_pages(state):
+            found = client.kv.get(begin, range_end=end, revision=state.revision, limit=len(keys) + 1).kvs
+            if [digest_key(kv) for kv in found] != [state.keys[key] for key in keys]:
+                return history_ended(f"revision {state.revision} is another one than in the last archive")
     except Compacted:
-        return f"a compaction passed revision {revision}, the last one in the archives"
+        return Break(f"a compaction passed revision {state.revision}, the last one in the archives")
     except FutureRev:
-        return f"the cluster has not reached revision {revision} of the last archive: it was restored"
-    if list(found) != ([] if is_tombstone(name) else [kv]):
-        return f"revision {revision} is another one than in the last archive: the cluster was restored"
-    return ""
-
-
-def find_last_change(archives: list[Archive]) -> Item | None:
-    """Return the newest record of the bucket `key`. Archives of quiet times have none."""
-    for archive in reversed(archives):
-        last = _read_last_change(archive.path)
-        if last is not None or archive.is_full:
-            return last
+        return history_ended(f"revision {state.revision} of the last archive is in the future")
     return None
 
 
-def _read_last_change(path: Path) -> Item | None:
-    last = None
-    with BoltReader(path) as reader:
-        for items in reader.iterate(buckets.NAMES[buckets.KEY]):
-            # `snapshot restore --bump-revision` leaves a record without a value, which is no change.
-            last = next((item for item in reversed(items) if item[1]), last)
-    return last
+def _list_pages(state: KeyState) -> Iterator[tuple[bytes, bytes, list[bytes]]]:
+    """Yield ranges that cover all possible keys, each with the archived keys in it."""
+    begin, size = ALL_KEYS, 0
+    keys: list[bytes] = []
+    for key in sorted(state.keys):
+        if len(keys) == PAGE_KEYS_MAX or size >= PAGE_BYTES_MAX:
+            yield begin, key, keys
+            begin, keys, size = key, [], 0
+        keys.append(key)
+        size += state.keys[key].size_bytes
+    yield begin, ALL_KEYS, keys

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from typing import TYPE_CHECKING, BinaryIO, Final
 
 from etcdkit.base.errors import EtcdError
@@ -25,24 +26,29 @@ SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
 
 
-def download(session: Session, endpoint: str, part: str) -> None:
-    """Write a member's database to the file `part`, and sync it. Raise Exit."""
+def download(session: Session, endpoint: str, part: str, open_seconds: float | None = None) -> None:
+    """Write a member's database to the file `part`, and sync it. Raise Exit; then there is no such file.
+
+    `open_seconds`: how long the member is waited for; by default for ever, as in etcd.
+    """
     try:
         descriptor = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, FILE_MODE)
     except OSError as error:
         reason = f"open {part}: {(error.strerror or '').lower()}"
         raise Exit(INTERRUPTED, f"could not open {part} ({reason})") from None
     log_step(session, "created temporary db file", 68, {"path": part})
-    with open(descriptor, "wb") as file:
-        _receive(session, endpoint, file, part)
+    try:
+        with open(descriptor, "wb") as file, closing(session.new_client([endpoint])) as client:
+            _receive(session, endpoint, file, client.maintenance.snapshot(open_seconds))
+    except (Exit, OSError) as error:
+        os.unlink(part)
+        raise error if isinstance(error, Exit) else Exit(INTERRUPTED, f"{part}: {error.strerror}") from None
 
 
-def _receive(session: Session, endpoint: str, file: BinaryIO, part: str) -> None:
-    client = session.new_client([endpoint])
+def _receive(session: Session, endpoint: str, file: BinaryIO, stream: Iterator[rpc.SnapshotResponse]) -> None:
     started = time.monotonic()
     size = 0
     try:
-        stream = client.maintenance.snapshot()
         blob: bytes | None = _next_blob(stream)
         _log_opened(session, endpoint)
         while blob is not None:
@@ -53,7 +59,6 @@ def _receive(session: Session, endpoint: str, file: BinaryIO, part: str) -> None
             _log_opened(session, endpoint)
         text = "failed to receive from snapshot stream; closing"
         log_step(session, text, 221, {"error": str(error)}, maintenance=True, level="warn")
-        os.unlink(part)
         raise Exit(INTERRUPTED, str(error)) from None
     log_step(session, "completed snapshot read; closing", 219, {}, maintenance=True)
     file.flush()

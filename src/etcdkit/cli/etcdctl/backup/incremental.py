@@ -1,41 +1,54 @@
-"""Incremental archives: what a follower yields, as a bbolt file with three buckets.
+"""Incremental archives: what a follower yields, as a bbolt file with four buckets.
 
     key      the changes, as in a member's database
     lease    the leases of the keys in them
+    meta     the fingerprints of all keys before and after the changes
     times    unix time in milliseconds, u64 big-endian -> the revision that was current, u64 big-endian
 
-Full archives are made beside them, in a thread, while the follower goes on. So the incremental ones have no gap, and a
-restore can begin from any of the full ones.
+Regular full archives are made beside them, in a thread, while the follower goes on. So the incremental ones have no
+gap, and a restore can begin from any of the full ones.
+
+Rules
+  * A lost connection does not end an archive: the follower connects again, and the archive ends at its time.
+  * If the cluster cannot be followed any more, what was followed is saved at once. The full archive that must come next
+    waits until the last full one is --every old, so no failure makes them faster than that.
 """
 
 from __future__ import annotations
 
-import hashlib
-import os
 import signal
 import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.backup.continuity import find_break
-from etcdkit.cli.etcdctl.backup.follower import Follower, FollowerStopped
-from etcdkit.cli.etcdctl.backup.saver import Saver, check_part
-from etcdkit.cli.etcdctl.backup.times import JOURNAL_NAME, Times
-from etcdkit.cli.etcdctl.exits import ERROR, IO, Exit
+from etcdkit.cli.etcdctl.backup.continuity import Break
+from etcdkit.cli.etcdctl.backup.feed import Feed
+from etcdkit.cli.etcdctl.backup.folder import open_private, reported
+from etcdkit.cli.etcdctl.backup.follower import Follower
+from etcdkit.cli.etcdctl.backup.saver import FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
+from etcdkit.cli.etcdctl.backup.times import Times
+from etcdkit.cli.etcdctl.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, ArchiveSummary
+from etcdkit.cli.etcdutl.archive.folder import append_digest
+from etcdkit.cli.etcdutl.archive.history import NotArchived
+from etcdkit.cli.etcdutl.archive.key_state import encode_fingerprints
+from etcdkit.cli.etcdutl.archive.lineage import read_last_state
+from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, ArchiveDamaged
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
 
 PART: Final = "incremental"
-# The pause after a failure. It is short, because no times are noted meanwhile.
-RETRY_SECONDS: Final = 2.0
+
+
+class _Download(NamedTuple):
+    """A full archive that is being made."""
+
+    revision: Future[int]
+    feed: Feed | None  # If the follower still has this feed afterwards, the archive is of its history.
 
 
 class IncrementalSaver:
@@ -44,164 +57,176 @@ class IncrementalSaver:
     def __init__(self, session: Session, saver: Saver) -> None:
         self._session = session
         self._saver = saver
-        self._full_seconds = session.flags.seconds("full-every")
-        self._times = Times(saver.folder.path / JOURNAL_NAME)
-        self._follower: Follower | None = None
+        self._every = session.flags.seconds("every")
+        self._full_every = max(session.flags.seconds("full-every"), self._every)
         self._is_stopping = False
         self._pool = ThreadPoolExecutor(1)
-        self._full: Future[ArchiveSummary] | None = None  # The full archive that is being made.
+        self._download: _Download | None = None
+        self._next_full = 0.0  # By time.monotonic.
 
     def save_once(self) -> None:
         """Save all revisions since the last archive. Raise Exit."""
-        follower = self._follow()
-        if follower is None:
-            return
-        try:
-            target = follower.note_time()
-        except EtcdError as error:
-            raise Exit(ERROR, str(error)) from None
-        self._save(follower, lambda: follower.revision >= target)
-        if follower.lost:
-            self._save_full(follower.lost)
-        elif self._is_full_due():
+        found = self._resume()
+        if isinstance(found, Follower):
+            self._save(found, self._read_once(found))
+            found.close()
+        broken = found.lost if isinstance(found, Follower) else found
+        if broken is not None:
+            print(f"The next archive is full: {broken.reason}", flush=True)
+            self._saver.save_full(ends_history=broken.ends_history)
+        elif not self._seconds_until_full(self._full_every):
             self._saver.save_full()
 
-    def run(self, every: float) -> None:
-        """Save an archive every so many seconds, until SIGTERM or SIGINT."""
+    def _read_once(self, follower: Follower) -> Iterator[list[Item]]:
+        """Yield all changes up to now, from the first member that answers."""
+        yield from follower.catch_up()
+        for _ in self._session.endpoints:
+            if follower.lost is None and follower.feed is None:
+                follower.connect()
+                yield from follower.catch_up()
+
+    def run(self) -> None:
+        """Save an archive every so often, until SIGTERM or SIGINT."""
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, self._on_signal)
-        while not self._is_stopping:
+        while True:
             try:
-                self._run_step(every)
-            except FollowerStopped:
-                return
+                found = self._resume()
+                broken = self._follow(found) if isinstance(found, Follower) else found
+                if broken is None or not self._maybe_begin_again(broken):
+                    return
             except Exit as failure:
+                if self._is_stopping:
+                    raise
                 self._session.print_error(f"Error: {failure.text}\n")
-                self._unfollow()
-                self._pause(min(every, RETRY_SECONDS))
+                self._saver.pause(min(self._every, RETRY_SECONDS), lambda: self._is_stopping)
 
-    def _run_step(self, every: float) -> None:
-        """Save one incremental archive, and a full one if it is due."""
-        follower = self._follower or self._follow()
-        if follower is None:
-            return
-        self._follower = follower
-        if self._full is None and self._is_full_due():
-            self._full = self._pool.submit(self._saver.download_full)
-        deadline = time.monotonic() + every
-        self._save(follower, lambda: self._is_stopping or self._is_step_over(deadline))
-        if follower.lost:
-            self._unfollow()
-            self._save_full(follower.lost)
+    def _resume(self) -> Follower | Break:
+        """Return a follower that continues the last archive, or why there can be none. Raise Exit."""
+        folder = self._saver.folder
+        with self._saver.attempt():
+            histories = folder.histories()
+            if not histories:
+                return Break("there is no archive yet")
+            try:
+                _, state = read_last_state(histories[-1].archives)
+            except (NotArchived, ArchiveDamaged, StorageError) as error:
+                return Break(f"the last archives cannot be continued: {error}")
+            with reported(folder.journal):
+                return Follower(self._session, state, Times(folder.journal))
 
-    def _is_step_over(self, deadline: float) -> bool:
-        # The full archive is named first, so that what was followed meanwhile continues it.
-        return time.monotonic() >= deadline if self._full is None else self._full.done()
-
-    def _follow(self) -> Follower | None:
-        """Continue the last archive. If that is not possible, make a full one, say why, and return None."""
-        archives = self._saver.folder.archives()
+    def _follow(self, follower: Follower) -> Break | None:
+        """Save archives until the follower is lost or a signal comes. Raise Exit."""
+        self._next_full = max(self._next_full, time.monotonic() + self._seconds_until_full(self._full_every))
         try:
-            asking = self._session.new_client(self._session.endpoints)
-            # Rather continue the last incremental archive than the full one after it: then nothing is missing between.
-            if len(archives) > 1 and archives[-1].is_full and not archives[-2].is_full:
-                if not find_break(asking, archives[:-1]):
-                    archives.pop()
-            reason = find_break(asking, archives)
-        except (EtcdError, StorageError) as error:
-            raise Exit(ERROR, str(error)) from None
-        if reason:
-            self._save_full(reason)
-            return None
-        watching = self._session.new_client(self._session.endpoints)
-        return Follower(watching, asking, archives[-1].revision, self._times)
+            is_last = False
+            while follower.lost is None and not is_last:
+                pause = seconds_until_due(self._saver.folder.archives(), self._every, time.time())
+                is_last = self._save_step(follower, time.monotonic() + (self._every if follower.failure else pause))
+        finally:
+            follower.close()
+            self._abandon_download()
+        return follower.lost
 
-    def _unfollow(self) -> None:
-        if self._follower is not None:
-            self._follower.close()
-        self._follower = None
+    def _save_step(self, follower: Follower, deadline: float) -> bool:
+        """Save one archive. Return whether it is the last: it has all that was written before the signal."""
+        is_last = False
 
-    def _save_full(self, reason: str) -> None:
-        print(f"The next archive is full: {reason}", flush=True)
-        self._times.clear()
-        self._saver.save_full()
+        def changes() -> Iterator[list[Item]]:
+            nonlocal is_last
+            yield from follower.changes(is_over)
+            is_last = self._is_stopping
+            yield from self._read_once(follower) if is_last else follower.catch_up()
 
-    def _is_full_due(self) -> bool:
-        newest = max((archive.time_ms for archive in self._saver.folder.archives() if archive.is_full), default=0)
-        return time.time() - newest / 1000 >= self._full_seconds
+        def is_over() -> bool:
+            self._saver.poll()
+            if self._is_stopping:
+                return True
+            self._tend_full(follower)
+            has_tried = follower.feed is not None or follower.connects >= len(self._session.endpoints)
+            # The full archive is named first, so that what was followed meanwhile continues it.
+            return has_tried and self._download is None and time.monotonic() >= deadline
 
-    def _save(self, follower: Follower, is_over: Callable[[], bool]) -> None:
-        """Save what the follower yields until `is_over`, or until it fails. Raise Exit."""
+        try:
+            self._save(follower, changes())
+        except _Disconnected as failure:
+            self._session.print_error(f"Error: {failure.text}\n")
+        return is_last
+
+    def _save(self, follower: Follower, changes: Iterator[list[Item]]) -> None:
+        """Save the follower's changes, also if it loses its connection. Raise Exit."""
         base = follower.revision
         part = self._saver.folder.part(PART)
-        failure = write_incremental(part, follower, self._times, is_over)
-        if self._full is not None and (self._full.done() or not self._is_stopping):
-            self._finish_full(self._full)
-        if not follower.lost or follower.revision > base:
-            self._saver.attempt(lambda: self._publish(part, base, follower.revision))
-        if failure is not None:
-            raise Exit(ERROR, str(failure))
-
-    def _finish_full(self, full: Future[ArchiveSummary]) -> None:
-        """Name the full archive that was made meanwhile. A failure does not stop the incremental ones."""
-        self._full = None
         try:
-            self._saver.attempt(lambda: self._saver.publish_full(full.result()))
-        except Exit as failure:
-            self._session.print_error(f"Error: {failure.text}\n")
+            with reported(part):
+                write_incremental(part, follower, changes)
+        except Exit:
+            with self._saver.attempt():
+                part.unlink(missing_ok=True)
+                raise
+        with self._saver.attempt(), reported(part):
+            # An archive without any news would only hide from the metrics that nothing is saved.
+            if follower.revision > base or follower.times.items(base):
+                check_part(part)
+                self._saver.publish(part, base, follower.revision)
+                follower.times.forget_until(follower.revision)
+            part.unlink(missing_ok=True)
+            if follower.failure:
+                raise _Disconnected(ERROR, follower.failure)
 
-    def _publish(self, part: Path, base: int, revision: int) -> Archive:
-        check_part(part)
-        archive = self._saver.folder.publish(part, base, revision)
-        self._times.remove(self._times.items(revision))
-        return archive
+    def _maybe_begin_again(self, broken: Break) -> bool:
+        """Make the full archive that the next incremental ones need, unless a signal comes first. Raise Exit."""
+        print(f"The next archive is full: {broken.reason}", flush=True)
+        self._saver.pause(self._seconds_until_full(self._every), lambda: self._is_stopping)
+        if self._is_stopping:
+            return False
+        self._saver.save_full(ends_history=broken.ends_history)
+        return True
 
-    def _pause(self, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
-        while not self._is_stopping and (left := deadline - time.monotonic()) > 0:
-            time.sleep(min(left, 1.0))
+    def _tend_full(self, follower: Follower) -> None:
+        """Begin a regular full archive if it is due, or name it if it is complete."""
+        if self._download is None:
+            if follower.is_current and time.monotonic() >= self._next_full:
+                revision = self._pool.submit(self._saver.download_full, [follower.endpoint])
+                self._download = _Download(revision, follower.feed)
+        elif self._download.revision.done():
+            download, self._download = self._download, None
+            self._saver.is_full_failing = True
+            # A failure does not stop the incremental ones.
+            with self._saver.tolerated(), self._saver.attempt():
+                revision_of_full = download.revision.result()
+                if not follower.is_still_on(download.feed):
+                    raise Exit(ERROR, "the connection was lost while a full archive was made; it is made again")
+                self._saver.is_full_failing = False
+                self._saver.publish(self._saver.folder.part(FULL_PART), None, revision_of_full)
+            self._next_full = time.monotonic() + (self._every if self._saver.is_failing else self._full_every)
+
+    def _abandon_download(self) -> None:
+        download, self._download = self._download, None
+        if download is not None and not self._is_stopping:
+            wait([download.revision])  # The next one needs its file.
+
+    def _seconds_until_full(self, period: float) -> float:
+        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
+        return seconds_until_due(full, period, time.time())
 
     def _on_signal(self, number: int, frame: object) -> None:
-        """Let the current archive be finished. A wait for the cluster is interrupted: it may take for ever."""
+        """Let the current archive be finished."""
         self._is_stopping = True
-        if self._follower is not None and self._follower.is_waiting:
-            raise FollowerStopped
 
 
-def write_incremental(part: Path, follower: Follower, times: Times, is_over: Callable[[], bool]) -> EtcdError | None:
-    """Write a complete file, even if the cluster fails meanwhile; return that failure. Raise Exit."""
-    failures: list[EtcdError] = []
-
-    def changes() -> Iterator[list[Item]]:
-        try:
-            yield from follower.changes(is_over)
-        except FollowerStopped:
-            return
-        except EtcdError as error:
-            failures.append(error)
-
-    try:
-        with open(part, "wb", opener=_open_private) as file:
-            writer = BoltWriter(file)
-            writer.add_bucket(buckets.NAMES[buckets.KEY], changes())
-            writer.add_bucket(buckets.NAMES[buckets.LEASE], [follower.take_leases()])
-            writer.add_bucket(TIMES_BUCKET, [times.items(follower.revision)])
-            writer.finish()
-        append_digest(part)
-    except OSError as error:
-        raise Exit(IO, f"{part}: {error.strerror}") from None
-    return failures[0] if failures else None
+class _Disconnected(Exit):
+    """An archive has ended while no member could be followed. The follower itself can go on."""
 
 
-def append_digest(path: Path) -> None:
-    """Append the SHA-256 of a file to it, as in a snapshot of etcd, and sync it."""
-    with open(path, "r+b") as file:
-        digest = hashlib.file_digest(file, "sha256").digest()
-        file.seek(0, os.SEEK_END)
-        file.write(digest)
-        file.flush()
-        os.fsync(file.fileno())
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags | os.O_CLOEXEC, 0o600)
+def write_incremental(part: Path, follower: Follower, changes: Iterator[list[Item]]) -> None:
+    """Write a complete file with the changes that the follower yields. Raise OSError."""
+    base = follower.fingerprint
+    with open(part, "wb", opener=open_private) as file:
+        writer = BoltWriter(file)
+        writer.add_bucket(buckets.NAMES[buckets.KEY], changes)
+        writer.add_bucket(buckets.NAMES[buckets.LEASE], [follower.take_leases()])
+        writer.add_bucket(buckets.NAMES[buckets.META], [encode_fingerprints(base=base, end=follower.fingerprint)])
+        writer.add_bucket(TIMES_BUCKET, [follower.times.items(follower.revision)])
+        writer.finish()
+    append_digest(part)

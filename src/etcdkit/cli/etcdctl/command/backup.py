@@ -9,67 +9,71 @@ first endpoint does not answer, the next one is asked.
 
 from __future__ import annotations
 
+import shlex
+import stat
 import time
 from pathlib import Path
-from typing import Final
 
-from etcdkit.cli.etcdctl.backup.folder import BackupFolder
-from etcdkit.cli.etcdctl.backup.saver import Saver
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, IO, Exit
+from etcdkit.cli.etcdctl.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
+from etcdkit.cli.etcdctl.backup.incremental import IncrementalSaver
+from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME, RETRY_SECONDS, Saver, seconds_until_due
+from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdutl.archive.folder import Archive
-
-# The pause after a failure, unless --every is shorter.
-RETRY_SECONDS: Final = 60.0
 
 
 def run(session: Session) -> None:
+    flags = session.flags
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a folder")
-    every = session.flags.seconds("every")
-    if every < 0 or session.flags.integer("keep") < 0:
-        raise Exit(BAD_ARGS, "--every and --keep must not be negative")
+    every = flags.seconds("every")
+    if min(every, flags.seconds("full-every"), flags.integer("keep")) < 0:
+        raise Exit(BAD_ARGS, "--every, --full-every and --keep must not be negative")
+    if flags.is_given("after-save") and not flags.string("after-save"):
+        raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
     session.settle()
-    saver = Saver(session, BackupFolder(Path(session.words[0])))
-    if session.flags.boolean("incremental"):
-        save_incrementally(session, saver, every)
-    elif every:
-        save_regularly(session, saver, every)
-    else:
-        saver.save_full()
-
-
-def save_incrementally(session: Session, saver: Saver, every: float) -> None:
-    """Save what is new since the last archive, once or until a signal comes."""
-    from etcdkit.cli.etcdctl.backup.incremental import IncrementalSaver
-
+    if not session.endpoints:
+        raise Exit(BAD_ARGS, "no endpoints are given")
+    saver = Saver(session, open_folder(session))
     try:
-        incremental = IncrementalSaver(session, saver)
-        if every:
-            incremental.run(every)
+        if flags.boolean("incremental") and every:
+            IncrementalSaver(session, saver).run()
+        elif flags.boolean("incremental"):
+            IncrementalSaver(session, saver).save_once()
+        elif every:
+            save_regularly(saver, every)
         else:
-            incremental.save_once()
-    except OSError as error:
-        raise Exit(IO, f"{error.filename or saver.folder.path}: {(error.strerror or '').lower()}") from None
+            saver.save_full()
+    except Exit:
+        with saver.tolerated():
+            saver.finish(wait=True)  # An archive that was saved before the failure still goes to --after-save.
+        raise
+    saver.finish(wait=True)
+    if saver.is_after_save_failing:
+        raise Exit(ERROR, "--after-save has failed: some archives still wait for it")
 
 
-def save_regularly(session: Session, saver: Saver, every: float) -> None:
+def open_folder(session: Session) -> BackupFolder:
+    """Open the folder. If the metrics go into it, other users must be able to list it."""
+    path = Path(session.words[0])
+    if session.flags.string("metrics-file"):
+        return BackupFolder(path, FOLDER_MODE)
+    folder = BackupFolder(path, LISTED_FOLDER_MODE)
+    if not path.stat().st_mode & (stat.S_IXGRP | stat.S_IXOTH):
+        session.print_error(
+            f"Warning: a collector that runs as another user cannot read {path / METRICS_NAME}. Use --metrics-file, or "
+            f"`chmod 755 {shlex.quote(str(path))}`: the archives themselves stay private\n"
+        )
+    return folder
+
+
+def save_regularly(saver: Saver, every: float) -> None:
     """Make full archives until a signal ends the program."""
     pause = seconds_until_due(saver.folder.archives(), every, time.time())
     while True:
-        time.sleep(pause)
-        try:
-            saver.save_full()
-        except Exit as failure:
-            session.print_error(f"Error: {failure.text}\n")
-            pause = min(every, RETRY_SECONDS)
-        else:
-            pause = seconds_until_due(saver.folder.archives(), every, time.time())
-
-
-def seconds_until_due(archives: list[Archive], every: float, now: float) -> float:
-    """Return how long to wait until the newest archive is `every` seconds old."""
-    if not archives:
-        return 0.0
-    # A clock that was set back must not put the next archive off for longer than usual.
-    return min(max(archives[-1].time_ms / 1000 + every - now, 0.0), every)
+        saver.pause(pause)
+        pause = min(every, RETRY_SECONDS)
+        with saver.tolerated():
+            try:
+                saver.save_full()
+            finally:
+                pause = max(pause, seconds_until_due(saver.folder.archives(), every, time.time()))

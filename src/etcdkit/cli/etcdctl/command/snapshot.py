@@ -40,6 +40,9 @@ def run_save(session: Session) -> None:
     _sync_directory(os.path.dirname(path) or ".")
     log_step(session, "saved", 100, {"path": path})
     print(f"Snapshot saved at {path}")
+    from etcdkit.cli.etcdctl.backup.v2_keys import warn_of_v2_keys
+
+    warn_of_v2_keys(session, endpoints[0])
 
 
 def run_restore(session: Session) -> None:

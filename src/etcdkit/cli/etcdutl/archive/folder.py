@@ -1,4 +1,4 @@
-"""A folder of archives: their names, which of them belong together, and which are too old.
+"""A folder of archives: the names and the form of its files.
 
     etcd-20260131T120000.000Z-4711.db          full: the whole database at revision 4711
     etcd-20260131T121000.000Z-4711-4800.db     incremental: the revisions after 4711, up to 4800
@@ -9,6 +9,7 @@ shows a restore's order. Only complete archives have such names: what is being w
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
 from datetime import UTC, datetime
@@ -16,6 +17,9 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 PART_SUFFIX: Final = ".part"
+PENDING_SUFFIX: Final = ".pending"
+# The revision of a cluster that was never written to. Older versions have 0 in the names of its archives.
+FIRST_REVISION: Final = 1
 
 _NAME: Final = re.compile(r"etcd-(\d{8}T\d{6}\.\d{3})Z-(?:(\d+)-)?(\d+)\.db")
 _TIME: Final = "%Y%m%dT%H%M%S.%f"
@@ -50,21 +54,30 @@ def parse_name(path: Path) -> Archive | None:
         time = datetime.strptime(stamp, _TIME).replace(tzinfo=UTC)
     except ValueError:
         return None
-    return Archive(round(time.timestamp() * 1000), None if base is None else int(base), int(revision), path)
+    first = None if base is None else max(int(base), FIRST_REVISION)
+    return Archive(round(time.timestamp() * 1000), first, max(int(revision), FIRST_REVISION), path)
 
 
 def list_archives(folder: Path) -> list[Archive]:
     """Return the archives of a folder, the oldest first. Raise OSError."""
     found = (parse_name(folder / name) for name in os.listdir(folder))
-    return sorted(archive for archive in found if archive is not None)
+    return sorted((archive for archive in found if archive is not None), key=lambda archive: archive.path.name)
 
 
-def list_outdated(archives: list[Archive], keep: int) -> list[Archive]:
-    """Return all archives before the `keep` newest full ones; 0 keeps all.
+def pending_mark(archive: Path) -> Path:
+    """Return the file that exists until the program of --after-save has succeeded for an archive."""
+    return archive.with_name(archive.name + PENDING_SUFFIX)
 
-    Incremental archives go together with the full one that they continue.
-    """
-    full = [archive for archive in archives if archive.is_full]
-    if keep <= 0 or len(full) <= keep:
-        return []
-    return archives[: archives.index(full[-keep])]
+
+def is_pending(archive: Archive) -> bool:
+    return pending_mark(archive.path).exists()
+
+
+def append_digest(path: Path) -> None:
+    """Append the SHA-256 of a file to it, as in a snapshot of etcd, and sync it."""
+    with open(path, "r+b") as file:
+        digest = hashlib.file_digest(file, "sha256").digest()
+        file.seek(0, os.SEEK_END)
+        file.write(digest)
+        file.flush()
+        os.fsync(file.fileno())

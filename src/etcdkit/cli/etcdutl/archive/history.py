@@ -7,7 +7,7 @@ The newest full archive up to the revision is the base; incremental ones lead fr
 missing, a later full archive can do, because it has the history since the last compaction.
 
 A cluster that was restored from an older backup goes back to earlier revisions and gives them another meaning. So the
-archives are split into histories, in which revisions only grow.
+archives are split into histories, in which revisions only grow (lineage.py).
 """
 
 from __future__ import annotations
@@ -27,23 +27,24 @@ class Record(NamedTuple):
 
     revision: int
     time_ms: int
+    is_read: bool = False  # A read has shown it as the newest revision. Otherwise it is that of a full archive.
 
 
-def split_histories(archives: Sequence[Archive]) -> list[list[Archive]]:
-    """Split archives, the oldest first, where the cluster went back to an earlier revision.
+class History(NamedTuple):
+    """Archives in which each revision has one meaning, the oldest first."""
 
-    The first archive after that is a full one. An incremental one may end before the full archive that was made at the
-    same time.
-    """
-    histories: list[list[Archive]] = []
-    last = 0
-    for archive in archives:
-        if not histories or (archive.is_full and archive.revision < last):
-            histories.append([])
-            last = 0
-        histories[-1].append(archive)
-        last = max(last, archive.revision)
-    return histories
+    number: int
+    archives: list[Archive]
+
+
+def first_revision(archives: Sequence[Archive]) -> int:
+    """Return the revision of the oldest full archive. It has earlier ones, too, back to its last compaction."""
+    return next((archive.revision for archive in archives if archive.is_full), archives[0].revision)
+
+
+def last_revision(archives: Sequence[Archive]) -> int:
+    """An incremental archive may end before the full one that was made at the same time."""
+    return max(archive.revision for archive in archives)
 
 
 def find_record(records: Iterable[Record], time_ms: int) -> Record | None:
@@ -63,9 +64,11 @@ def plan_restore(
     for archive in history:
         if archive.is_full and archive.revision > revision and compact_revision_of(archive) <= revision:
             return [archive]
-    first, last = history[0].revision, max(archive.revision for archive in history)
+    first, last = first_revision(history), last_revision(history)
     if first <= revision <= last:
-        raise NotArchived(f"revision {revision} is not in the archives: it was compacted before it was saved")
+        raise NotArchived(
+            f"revision {revision} is not in the archives: it was compacted before it was saved, or a file is missing"
+        )
     raise NotArchived(f"revision {revision} is not in the archives: they have {first} to {last}")
 
 

@@ -36,6 +36,7 @@ class ArchiveReplay:
         self._archives = archives
         self._revision = revision
         self._leased: dict[bytes, int] = {}  # key -> lease, at the revision
+        self.guessed_leases: list[int] = []  # Those that got ENDED_LEASE_SECONDS.
 
     @property
     def page_bytes(self) -> int:
@@ -78,5 +79,6 @@ class ArchiveReplay:
         for lease in self._leased.values():
             key = records.encode_lease_id(lease)
             if key not in found:
+                self.guessed_leases.append(lease)
                 found[key] = records.encode_lease(lease_id=lease, ttl_seconds=ENDED_LEASE_SECONDS)
         return sorted(found.items())

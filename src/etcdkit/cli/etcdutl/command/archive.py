@@ -17,6 +17,8 @@ from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import human_bytes
 from etcdkit.cli.etcdutl.archive.contents import Contents, NoSuchRevision
 from etcdkit.cli.etcdutl.archive.kubernetes import readable_value
+from etcdkit.cli.etcdutl.archive.lineage import read_histories
+from etcdkit.cli.etcdutl.archive.overview import list_folder
 from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
@@ -56,12 +58,27 @@ def run_list(session: OfflineSession) -> None:
         raise Exit(BAD_ARGS, "snapshot ls requires a file and, optionally, a prefix")
     _check_format(session, "simple")
     path, prefix = session.words[0], os.fsencode("".join(session.words[1:]))
+    if os.path.isdir(path):
+        _list_histories(session, Path(path))
+        return
     with _reported(path):
         entries = Contents(Path(path), session.flags.integer("revision")).entries(prefix)
     is_long = session.flags.boolean("long")
     for key, entry in entries.items():
         facts = f"{entry.mod_revision}\t{entry.version}\t{entry.value_bytes}\t{entry.lease:x}\t" if is_long else ""
         sys.stdout.buffer.write(facts.encode() + key + b"\n")
+
+
+def _list_histories(session: OfflineSession, folder: Path) -> None:
+    if len(session.words) > 1 or session.flags.is_given("revision"):
+        raise Exit(BAD_ARGS, "a prefix and --revision need one archive, and this is a folder")
+    try:
+        histories = read_histories(folder)
+    except OSError as error:
+        raise Exit(ERROR, f"{error.filename}: {(error.strerror or '').lower()}") from None
+    if not histories:
+        raise Exit(ERROR, f"{folder} has no archives of `etcdctl snapshot save --keep`")
+    print("\n".join(list_folder(histories, with_archives=session.flags.boolean("long"))))
 
 
 def run_get(session: OfflineSession) -> None:

@@ -38,8 +38,9 @@ def run_restore(session: OfflineSession) -> None:
     if len(session.words) != 1 or not point_in_time.is_wanted(session.flags):
         restore(session.flags)
         return
-    with point_in_time.snapshot_at(session.flags) as snapshot:
-        restore(session.flags, snapshot)
+    from etcdkit.cli.etcdutl.restore import Restoration
+
+    Restoration(session.flags, print_error).run(lambda data_dir: point_in_time.snapshot_at(session.flags, data_dir))
 
 
 def check_status_words(words: list[str]) -> None:
@@ -61,13 +62,12 @@ def print_status(path: str, printer: Printer) -> None:
     printer.flush()
 
 
-def restore(flags: ParsedFlags, archive: Path | None = None) -> None:
+def restore(flags: ParsedFlags) -> None:
     """Create a data directory from a snapshot, with the settings of the flags."""
     if len(flags.arguments) != 1:
         raise Exit(BAD_ARGS, "snapshot restore requires exactly one argument")
-    from etcdkit.cli.etcdutl.point_in_time import is_incremental
+    from etcdkit.cli.etcdutl.point_in_time import check_is_whole
     from etcdkit.cli.etcdutl.restore import Restoration
 
-    if is_incremental(flags.arguments[0]):
-        raise Exit(ERROR, "this archive has only what changed: restore its folder, with --at or --revision")
-    Restoration(flags, print_error, archive).run()
+    check_is_whole(flags.arguments[0])
+    Restoration(flags, print_error).run()

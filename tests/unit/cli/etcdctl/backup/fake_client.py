@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from types import SimpleNamespace
-from typing import cast
 
-from etcdkit.client.rpc.client import RpcClient
+from etcdkit.base.errors import FutureRev
+from etcdkit.cli.etcdctl.backup.follower import Follower
+from etcdkit.cli.etcdutl.archive.key_state import KeyState
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -20,22 +20,63 @@ def delete(key: bytes, revision: int) -> kv_pb2.Event:
     return kv_pb2.Event(type=kv_pb2.Event.DELETE, kv=kv_pb2.KeyValue(key=key, mod_revision=revision))
 
 
-def fake_client(responses: Iterable[rpc.WatchResponse | None | Exception], *, revision: int = 0) -> RpcClient:
-    """Return a client whose watch gives these responses, and whose reads have this revision."""
-    left = list(responses)
+def state_of(revision, *events):
+    state = KeyState()
+    for event in events:
+        state.apply(event.kv, False)
+    state.revision = revision
+    return state
 
-    def read(timeout: float) -> rpc.WatchResponse | None:
-        if not left:
+
+def fake_client(responses=(), *, revision, kvs=()):
+    """Return a client whose watch gives these responses if it is waited for, and whose reads have these keys."""
+    left = list(responses)
+    header = rpc.ResponseHeader(revision=revision)
+
+    def read(timeout):
+        if not left or not timeout:
             raise TimeoutError
         response = left.pop(0)
         if isinstance(response, Exception):
             raise response
-        return response
+        return response and response.SerializeToString()
 
-    answer = rpc.RangeResponse(header=rpc.ResponseHeader(revision=revision))
-    fake = SimpleNamespace(
-        watch=lambda request: SimpleNamespace(read=read, close=lambda: None),
-        kv=SimpleNamespace(get=lambda key, **options: answer),
+    def get(key, range_end=b"", revision=0, limit=0):
+        if revision > header.revision:
+            raise FutureRev
+        found = [kv for kv in kvs if key <= kv.key and (range_end == b"\0" or kv.key < range_end)]
+        return rpc.RangeResponse(header=header, kvs=found[:limit])
+
+    return SimpleNamespace(
+        endpoints=["member"],
+        header=header,
+        deadline=lambda seconds: None,
+        close=lambda: None,
+        open_stream=lambda path, deadline: SimpleNamespace(read=read, write=lambda message: None),
+        kv=SimpleNamespace(get=get),
         lease=SimpleNamespace(time_to_live=lambda lease: rpc.LeaseTimeToLiveResponse(ID=lease, grantedTTL=lease * 10)),
     )
-    return cast(RpcClient, fake)
+
+
+def follower_of(times, *clients):
+    """Return a follower that begins after revision 4, which has the key `b`. Each connection gets the next client."""
+    left = iter(clients)
+    session = SimpleNamespace(
+        endpoints=["member"],
+        new_client=lambda endpoints: next(left),
+        dial_seconds=1,
+        command_seconds=1,
+        print_error=lambda text: None,
+    )
+    follower = Follower(session, state_of(4, put(b"b", 4)), times)
+    follower.connect()
+    return follower
+
+
+def cluster_after_4(*responses, revision=6):
+    return fake_client(responses, revision=revision, kvs=[put(b"b", 4).kv])
+
+
+def take_steps(follower, count):
+    looks = iter([False] * count)
+    return follower.changes(lambda: next(looks, True))

@@ -1,37 +1,38 @@
-"""The last change is that of the newest archive that has one; the rest: tests/compat/test_point_in_time_real.py."""
+"""A cluster continues the archives only if it has exactly their keys."""
 
 from __future__ import annotations
 
-from pathlib import Path
+import pytest
 
-from etcdkit.cli.etcdctl.backup.continuity import find_break, find_last_change
-from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.cli.etcdctl.backup.fake_client import fake_client
-from tests.unit.cli.etcdutl.archive.archives import delete, put, write_archive
+from etcdkit.cli.etcdctl.backup.continuity import PAGE_KEYS_MAX, find_break
+from tests.unit.cli.etcdctl.backup.fake_client import fake_client, put, state_of
 
-
-def test_quiet_archives_are_passed_over(tmp_path: Path) -> None:
-    history = [put(2, b"a", b"1"), put(3, b"b", b"1")]
-    full = Archive(1, None, 3, write_archive(tmp_path / "full", history))
-    quiet = Archive(2, 3, 3, write_archive(tmp_path / "quiet", []))
-
-    assert find_last_change([full, quiet]) == history[-1]
-    assert find_last_change([quiet]) is None
+EVENTS = [put(b"key-%05d" % number, 2) for number in range(2 * PAGE_KEYS_MAX + 1)]
+KVS = [event.kv for event in EVENTS]
 
 
-def test_a_bumped_revision_is_no_change(tmp_path: Path) -> None:
-    history = [put(2, b"a", b"1"), (encode_revision(1000, 0), b"")]
-    bumped = Archive(1, None, 1000, write_archive(tmp_path / "bumped", history))
-    assert find_last_change([bumped]) == history[0]
+def test_the_same_keys_continue() -> None:
+    assert find_break(fake_client(revision=9, kvs=KVS), state_of(2, *EVENTS)) is None
+    assert find_break(fake_client(revision=1), state_of(1)) is None
 
 
-def test_the_cluster_must_have_the_last_change(tmp_path: Path) -> None:
-    """This cluster has no keys."""
-    client = fake_client([])
-    written = Archive(1, None, 2, write_archive(tmp_path / "a", [put(2, b"a", b"1")]))
-    deleted = Archive(1, None, 3, write_archive(tmp_path / "b", [put(2, b"a", b"1"), delete(3, b"a")]))
+@pytest.mark.parametrize(
+    "kvs",
+    [
+        [],
+        KVS[1:],
+        KVS[:-1],
+        [put(b"\0", 2).kv, *KVS],
+        [*KVS, put(b"z", 2).kv],
+        [*KVS[:PAGE_KEYS_MAX], put(KVS[PAGE_KEYS_MAX - 1].key + b"x", 2).kv, *KVS[PAGE_KEYS_MAX:]],
+        [*KVS[:-1], put(KVS[-1].key, 2, lease=7).kv],
+    ],
+    ids=["empty", "first", "last", "before", "behind", "between pages", "other lease"],
+)
+def test_one_other_key_ends_the_history(kvs) -> None:
+    found = find_break(fake_client(revision=9, kvs=kvs), state_of(2, *EVENTS))
+    assert found.ends_history and "was restored" in found.reason
 
-    assert find_break(client, []) == "there is no archive yet"
-    assert "was restored" in find_break(client, [written])
-    assert find_break(client, [deleted]) == ""
+
+def test_a_revision_in_the_future_ends_the_history() -> None:
+    assert find_break(fake_client(revision=1), state_of(2)).ends_history

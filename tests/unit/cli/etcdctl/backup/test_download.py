@@ -20,7 +20,7 @@ PAGES = b"p" * SECTOR_BYTES * 3
 def session_with(blobs: Iterator[bytes]) -> Any:
     """A session whose client downloads these blobs."""
     stream = (SnapshotResponse(blob=blob) for blob in blobs)
-    client = SimpleNamespace(maintenance=SimpleNamespace(snapshot=lambda: stream))
+    client = SimpleNamespace(maintenance=SimpleNamespace(snapshot=lambda open_seconds: stream), close=lambda: None)
     return SimpleNamespace(new_client=lambda endpoints: client, print_error=lambda text: None)
 
 

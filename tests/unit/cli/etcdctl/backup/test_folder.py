@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.etcdctl.backup.folder import BackupFolder
+from etcdkit.cli.etcdctl.backup.retention import Retention
 from etcdkit.cli.etcdctl.exits import Exit
 
 
@@ -20,7 +21,7 @@ def test_an_archive_gets_its_name_when_it_is_complete(tmp_path: Path) -> None:
     # Within one millisecond, too, names differ.
     assert [archive.revision for archive in folder.archives()] == [5, 6, 7]
 
-    removed = folder.remove_outdated(2)
+    removed = folder.remove_outdated(Retention(2, 3600))
 
     assert [archive.revision for archive in removed] == [5]
     assert [archive.revision for archive in folder.archives()] == [6, 7]

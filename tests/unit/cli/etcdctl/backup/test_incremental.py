@@ -4,25 +4,44 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.backup.follower import Follower, FollowerStopped
 from etcdkit.cli.etcdctl.backup.incremental import write_incremental
 from etcdkit.cli.etcdctl.backup.times import Times
-from etcdkit.cli.etcdutl.archive.verify import verify_archive
+from etcdkit.cli.etcdutl.archive.folder import Archive
+from etcdkit.cli.etcdutl.archive.key_state import read_state
+from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, verify_archive
 from etcdkit.pb import rpc_pb2 as rpc
-from tests.unit.cli.etcdctl.backup.fake_client import fake_client, put
+from tests.unit.cli.etcdctl.backup.fake_client import cluster_after_4, follower_of, put, take_steps
+from tests.unit.cli.etcdutl.archive import archives
+
+
+def write(folder):
+    client = cluster_after_4(rpc.WatchResponse(events=[put(b"a", 5), put(b"c", 6)]), EtcdError("gone"), revision=5)
+    follower = follower_of(Times(folder / "times"), client)
+    write_incremental(folder / "part", follower, take_steps(follower, 2))
+    return follower, folder / "part"
 
 
 def test_what_came_before_a_failure_is_saved(tmp_path: Path) -> None:
-    error = EtcdError("gone")
-    for number, failure in enumerate((error, FollowerStopped())):
-        client = fake_client([rpc.WatchResponse(events=[put(b"a", 5), put(b"b", 6)]), failure], revision=5)
-        part = tmp_path / str(number)
+    follower, part = write(tmp_path)
 
-        times = Times(tmp_path / f"{number}.times")
-        reported = write_incremental(part, Follower(client, client, 4, times), times, lambda: False)
+    assert follower.failure.endswith("gone")
+    summary = verify_archive(part)
+    assert (summary.revision, summary.revisions, summary.notes) == (6, 2, [])
+    assert part.stat().st_mode & 0o077 == 0
 
-        assert reported is (error if failure is error else None)
-        summary = verify_archive(part)
-        assert (summary.revision, summary.revisions, summary.notes) == (6, 2, [])
-        assert part.stat().st_mode & 0o077 == 0
+
+@pytest.mark.parametrize("full_revision", [4, 5])
+def test_it_continues_no_full_archive_of_another_history(full_revision, tmp_path: Path) -> None:
+    """As in a copy of the folder that lacks the right one."""
+    increment = Archive(2, 4, 6, write(tmp_path)[1])
+
+    def full(value):
+        history = [archives.put(4, b"b", value), archives.put(5, b"a", b"")][: full_revision - 3]
+        return Archive(1, None, full_revision, archives.write_archive(tmp_path / "full", history))
+
+    assert sorted(read_state([full(b""), increment]).keys) == [b"a", b"b", b"c"]
+    with pytest.raises(ArchiveDamaged, match="another history"):
+        read_state([full(b"other"), increment])

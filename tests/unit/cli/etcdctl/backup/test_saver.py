@@ -11,8 +11,10 @@ from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME, Saver
 from etcdkit.cli.etcdctl.exits import Exit
 from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
 from etcdkit.cli.etcdutl.archive.folder import list_archives
+from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME
 from tests.unit.cli.etcdutl.archive.archives import Item, put, write_archive
 
 
@@ -21,18 +23,23 @@ def test_a_damaged_snapshot_replaces_nothing(tmp_path: Path, monkeypatch: pytest
     gap = [put(2, b"a", b"1"), put(3, b"a", b"2", created=2, version=3)]
 
     def save(history: list[Item]) -> None:
-        monkeypatch.setattr(Saver, "_download", lambda self, part: write_archive(part, history))
+        monkeypatch.setattr(Saver, "_download", lambda self, part, endpoints: write_archive(part, history))
         saver = Saver(Session(flags, {}), BackupFolder(tmp_path))
         try:
             saver.save_full()
         finally:
             saver.folder.close()
 
-    flags = FlagSet(BACKUP_FLAGS).parse(["--keep=1"])
+    flags = FlagSet([*BACKUP_FLAGS, *GLOBAL_FLAGS]).parse(["--keep=1"])
     save(gap[:1])
     good = list_archives(tmp_path)
     with pytest.raises(Exit, match="does not continue the history"):
         save(gap)
 
     assert [archive.revision for archive in good] == [2]
-    assert sorted(tmp_path.iterdir()) == sorted([good[0].path, tmp_path / METRICS_NAME, tmp_path / "etcd-full.damaged"])
+    assert {path.name for path in tmp_path.iterdir()} == {
+        good[0].path.name,
+        METRICS_NAME,
+        INDEX_NAME,
+        "etcd-full.damaged",
+    }

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.command.backup import seconds_until_due
+from etcdkit.cli.etcdctl.backup.saver import seconds_until_due
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.cli.etcdutl.archive.folder import Archive
@@ -21,7 +21,9 @@ def test_the_next_backup_is_due_when_the_newest_is_old() -> None:
     assert seconds_until_due(archives, 60, 10) == 60, "the clock was set back"
 
 
-@pytest.mark.parametrize("words", [["--keep=2"], ["--keep=2", "a", "b"], ["--keep=-1", "a"], ["--every=-1s", "a"]])
+@pytest.mark.parametrize(
+    "words", [["--keep=2"], ["--keep=2", "a", "b"], ["--keep=-1", "a"], ["--every=-1s", "a"], ["--after-save=", "a"]]
+)
 def test_wrong_arguments_make_no_folder(words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with pytest.raises(Exit) as raised:

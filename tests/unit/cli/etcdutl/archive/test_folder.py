@@ -1,10 +1,10 @@
-"""Names of archives, and which of them are too old."""
+"""Names of archives."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.cli.etcdutl.archive.folder import Archive, archive_name, list_archives, list_outdated, parse_name
+from etcdkit.cli.etcdutl.archive.folder import Archive, archive_name, list_archives, parse_name
 
 
 def test_a_name_tells_time_and_revisions() -> None:
@@ -24,12 +24,3 @@ def test_other_files_are_no_archives(tmp_path: Path) -> None:
         (tmp_path / name).touch()
 
     assert [archive.revision for archive in list_archives(tmp_path)] == [1, 2]
-
-
-def test_incremental_archives_go_with_the_full_one_before_them() -> None:
-    kinds = [None, 1, 2, None, 4, None, 6]
-    archives = [Archive(at, base, at + 1, Path(str(at))) for at, base in enumerate(kinds)]
-
-    assert list_outdated(archives, 2) == archives[:3]
-    assert list_outdated(archives, 1) == archives[:5]
-    assert list_outdated(archives, 3) == list_outdated(archives, 0) == []

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.history import NotArchived, Record, find_record, plan_restore, split_histories
+from etcdkit.cli.etcdutl.archive.history import NotArchived, Record, find_record, plan_restore
 
 
 def archives(*spans: int | tuple[int, int]) -> list[Archive]:
@@ -50,11 +50,6 @@ def test_a_damaged_chain_can_be_left_out_by_a_later_full_archive() -> None:
 def test_what_is_not_there_is_told(revision: int, text: str) -> None:
     with pytest.raises(NotArchived, match=text):
         plan_restore(HISTORY, revision, lambda archive: 450)
-
-
-def test_a_restored_cluster_has_a_history_of_its_own() -> None:
-    found = archives(100, (100, 180), 200, (180, 190), 150, (150, 400))
-    assert split_histories(found) == [found[:4], found[4:]]
 
 
 def test_the_last_record_is_that_of_the_highest_revision() -> None:

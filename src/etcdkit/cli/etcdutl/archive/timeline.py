@@ -1,0 +1,50 @@
+"""What the archives of a history know of times.
+
+Revisions of etcd carry no time. An incremental archive has records of the archiver's reads; the name of a full one
+tells that its revision was reached at some time before. Between two records, nothing says when a revision was written.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+
+from etcdkit.cli.etcdutl.archive.folder import Archive
+from etcdkit.cli.etcdutl.archive.history import Record
+from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET
+from etcdkit.storage.bolt.reader import BoltReader
+
+
+def read_records(archives: Sequence[Archive]) -> list[Record]:
+    """Return the records of full archives' names, and those of reads. Raise StorageError."""
+    named = [Record(archive.revision, archive.time_ms) for archive in archives if archive.is_full]
+    return [*named, *(record for archive in archives if not archive.is_full for record in read_noted(archive))]
+
+
+def read_noted(archive: Archive) -> list[Record]:
+    """Return the records in an incremental archive, the oldest first. Raise StorageError."""
+    with BoltReader(archive.path) as reader:
+        return [
+            Record(int.from_bytes(revision, "big"), int.from_bytes(time_ms, "big"), is_read=True)
+            for items in reader.iterate(TIMES_BUCKET)
+            for time_ms, revision in items
+        ]
+
+
+def describe_doubt(records: Sequence[Record], chosen: Record, time_ms: int) -> str:
+    """Return which writes up to a time may be missing in the chosen revision; empty if it was still current then."""
+    later = [record for record in records if record.time_ms >= time_ms]
+    if any(record.is_read and record.revision == chosen.revision for record in later):
+        return ""
+    begin, asked = format_time(chosen.time_ms), format_time(time_ms)
+    following = min((record for record in later if record.revision > chosen.revision), default=None)
+    if following is None:
+        return f"nothing shows that revision {chosen.revision} was still the newest at {asked}"
+    return (
+        f"revisions {chosen.revision + 1} to {following.revision} are left out. They were written between about "
+        f"{begin} and {format_time(following.time_ms)}, so some may be from before {asked}"
+    )
+
+
+def format_time(time_ms: int) -> str:
+    return datetime.fromtimestamp(time_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
