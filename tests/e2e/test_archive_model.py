@@ -1,0 +1,27 @@
+"""Archives against a model: random writes, compactions, crashes, restores, lost data and full disks.
+
+Every restore gives what the cluster had at that revision, or is refused; and the last good archive of each history
+stays. `make backup-model` runs 200 seeds. A seed fixes the steps, but not how they overlap with the archiver.
+"""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.e2e.archives.run import Run
+from tests.reference import reference_binary
+
+SEEDS = int(os.environ.get("ETCDKIT_ARCHIVE_SEEDS", "5"))
+STEPS = 12
+# The other seeds use Go's etcd: its starts and snapshots take far less CPU, and the archiver is the same.
+OURS_EVERY = 10
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_restores_equal_the_model(seed, tmp_path):
+    is_ours = seed < 2 or seed % OURS_EVERY == 0
+    Run(seed, tmp_path, "" if is_ours else str(reference_binary("etcd"))).play(STEPS)
