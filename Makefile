@@ -16,7 +16,7 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign round-trip browser screenshots scenarios docs wheels wheel-test setup dev
+.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign backup-model round-trip browser screenshots scenarios docs wheels wheel-test setup dev
 
 help:                 ## print this list
 	@awk -F ' *## ' '/^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -95,6 +95,9 @@ newer: dev .reference/3.6.17/etcdutl ## compare with a real etcd 3.6, built from
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50, 5 minutes), ours and the real etcd's
 	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
+
+backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
+	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
 
 round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 kills; and all restores of points in time
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
