@@ -102,6 +102,7 @@ class Run:
             if self.client:
                 self.client.close()
             self.member.kill()
+            shutil.rmtree(self.top / "etcd.etcd", ignore_errors=True)  # Go's etcd reserves 125 MB for its log.
 
     def finish(self):
         if self.file_bytes_max is not None:
