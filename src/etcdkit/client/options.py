@@ -18,7 +18,9 @@ RpcClients = TypeVar("RpcClients")
 
 ENDPOINT_DEFAULT: Final = "127.0.0.1:2379"
 TIMEOUT_SECONDS_DEFAULT: Final = 5.0
-DIAL_SECONDS: Final = 2.0
+# For one attempt to connect, as in gRPC. Endpoints are dialled side by side, so a silent one costs nothing; and a busy
+# member would never catch up if clients gave up their TLS handshakes early and began new ones.
+DIAL_SECONDS: Final = 20.0
 # A member that is silent for so long is pinged; without an answer the client goes on at another one.
 PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
@@ -39,6 +41,7 @@ class Options:
         """Return an RpcClient or an AsyncRpcClient for these endpoints, or for all."""
         return make(
             endpoints or self.endpoints,
+            dial_timeout=DIAL_SECONDS,
             command_timeout=self.timeout,
             ssl_context=self.ssl_context,
             keepalive=Keepalive(PING_SECONDS, PING_ANSWER_SECONDS),
