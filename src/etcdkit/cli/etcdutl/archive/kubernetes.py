@@ -2,19 +2,23 @@
 
     "k8s\\0" | Unknown{1: TypeMeta{1: apiVersion, 2: kind}, 2: the object}
 
-The metadata of every object and the fields of a few plain kinds have their names here. Fields of other kinds are shown
-by their numbers, and what they contain is guessed, as `protoc --decode_raw` does.
+An object of a few plain kinds becomes a manifest for `kubectl create`, but only if each of its fields is known here.
+Any other object becomes an outline that kubectl refuses: fields are shown by their numbers, and what they contain is
+guessed, as `protoc --decode_raw` does.
 
 Upstream: the files generated.proto of Kubernetes.
 """
 
 from __future__ import annotations
 
+import re
+import sys
 from base64 import b64encode
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
+import yaml
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
@@ -23,17 +27,25 @@ MAGIC: Final = b"k8s\0"
 INDENT: Final = "  "
 DEPTH_MAX: Final = 20
 
-_LENGTH_DELIMITED: Final = 2
-
-# What a field contains, unless it is the name of another message. MAP has text or bytes as values.
-TEXT, NUMBER, BOOL, TIME, MAP = "text", "number", "bool", "time", "map"
+# What a field contains, unless it is the name of another message. The values of a BYTES_MAP are shown as base64.
+TEXT, NUMBER, BOOL, TIME, MICRO_TIME, MAP, BYTES_MAP = (
+    "text",
+    "number",
+    "bool",
+    "time",
+    "micro time",
+    "map",
+    "bytes map",
+)
 
 
 class _Field(NamedTuple):
     name: str
     kind: str
+    is_list: bool = False
 
 
+_METADATA: Final = _Field("metadata", "ObjectMeta")
 _MESSAGES: Final[dict[str, dict[int, _Field]]] = {
     "ObjectMeta": {
         1: _Field("name", TEXT),
@@ -48,8 +60,8 @@ _MESSAGES: Final[dict[str, dict[int, _Field]]] = {
         10: _Field("deletionGracePeriodSeconds", NUMBER),
         11: _Field("labels", MAP),
         12: _Field("annotations", MAP),
-        13: _Field("ownerReferences", "OwnerReference"),
-        14: _Field("finalizers", TEXT),
+        13: _Field("ownerReferences", "OwnerReference", is_list=True),
+        14: _Field("finalizers", TEXT, is_list=True),
     },
     "OwnerReference": {
         1: _Field("kind", TEXT),
@@ -59,92 +71,157 @@ _MESSAGES: Final[dict[str, dict[int, _Field]]] = {
         6: _Field("controller", BOOL),
         7: _Field("blockOwnerDeletion", BOOL),
     },
-    "ConfigMap": {2: _Field("data", MAP), 3: _Field("binaryData", MAP), 4: _Field("immutable", BOOL)},
-    "Secret": {2: _Field("data", MAP), 3: _Field("type", TEXT), 5: _Field("immutable", BOOL)},
-    "Namespace": {2: _Field("spec", "NamespaceSpec"), 3: _Field("status", "NamespaceStatus")},
-    "NamespaceSpec": {1: _Field("finalizers", TEXT)},
+    "ConfigMap": {
+        1: _METADATA,
+        2: _Field("data", MAP),
+        3: _Field("binaryData", BYTES_MAP),
+        4: _Field("immutable", BOOL),
+    },
+    "Secret": {1: _METADATA, 2: _Field("data", BYTES_MAP), 3: _Field("type", TEXT), 5: _Field("immutable", BOOL)},
+    "Namespace": {1: _METADATA, 2: _Field("spec", "NamespaceSpec"), 3: _Field("status", "NamespaceStatus")},
+    "NamespaceSpec": {1: _Field("finalizers", TEXT, is_list=True)},
     "NamespaceStatus": {1: _Field("phase", TEXT)},
-    "Lease": {2: _Field("spec", "LeaseSpec")},
+    "Lease": {1: _METADATA, 2: _Field("spec", "LeaseSpec")},
     "LeaseSpec": {
         1: _Field("holderIdentity", TEXT),
         2: _Field("leaseDurationSeconds", NUMBER),
-        3: _Field("acquireTime", TIME),
-        4: _Field("renewTime", TIME),
+        3: _Field("acquireTime", MICRO_TIME),
+        4: _Field("renewTime", MICRO_TIME),
         5: _Field("leaseTransitions", NUMBER),
+        6: _Field("strategy", TEXT),
+        7: _Field("preferredHolder", TEXT),
     },
 }
-# Who manages which field: long, and of no use to a reader.
-_MANAGED_FIELDS: Final = 17
-_METADATA: Final = 1
+_API_VERSIONS: Final = {"ConfigMap": "v1", "Secret": "v1", "Namespace": "v1", "Lease": "coordination.k8s.io/v1"}
+# clusterName, which was never used, and managedFields, which `kubectl get` hides, too.
+_HIDDEN_METADATA: Final = (15, 17)
+# kubectl reads more words as numbers and booleans than PyYAML does (1e3, 0o17, y), so all others get quotes.
+_PLAIN: Final = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)\Z)[A-Za-z/][A-Za-z0-9_./+=-]*")
 
 
 def readable_value(value: bytes) -> bytes:
-    """Return a value of Kubernetes as text that looks like YAML; any other value unchanged."""
+    """Return a value of Kubernetes as a manifest or as an outline; any other value unchanged."""
     if not value.startswith(MAGIC):
         return value
     try:
-        return "\n".join(_object_lines(value[len(MAGIC) :])).encode()
+        envelope = dict(_fields(value[len(MAGIC) :]))
+        type_meta = dict(_fields(envelope.get(1, b"")))
+        api_version, kind = _text(type_meta.get(1, b"")), _text(type_meta.get(2, b""))
+        raw = envelope.get(2, b"")
+        # The other fields name a compression or another format.
+        is_plain = {number for number, content in envelope.items() if content} == {1, 2}
+        manifest = _find_manifest(api_version, kind, raw) if is_plain else None
+        return (manifest or "\n".join(_outline(api_version, kind, raw))).encode()
     except DecodeError:
         return value
 
 
-def _object_lines(envelope: bytes) -> Iterator[str]:
-    content = {number: data for number, _, data in _fields(envelope)}
-    type_meta = {number: data.decode(errors="replace") for number, _, data in _fields(content.get(1, b""))}
-    kind = type_meta.get(2, "")
-    yield f"apiVersion: {type_meta.get(1, '')}"
-    yield f"kind: {kind}"
-    raw = content.get(2, b"")
-    metadata = [data for number, _, data in _fields(raw) if number == _METADATA]
-    for data in metadata:
-        yield "metadata:"
-        yield from _message_lines(data, _MESSAGES["ObjectMeta"], 1)
-    yield from _message_lines(raw, _MESSAGES.get(kind, {}), 0, left_out=_METADATA)
+# -- manifests
 
 
-def _message_lines(data: bytes, known: dict[int, _Field], depth: int, *, left_out: int = 0) -> Iterator[str]:
-    pad = INDENT * depth
-    last_number = 0
-    for number, wire_type, content in _fields(data):
-        if number == left_out or (known is _MESSAGES["ObjectMeta"] and number == _MANAGED_FIELDS):
+def _find_manifest(api_version: str, kind: str, raw: bytes) -> str | None:
+    if _API_VERSIONS.get(kind) != api_version:
+        return None
+    try:
+        return _to_yaml({"apiVersion": api_version, "kind": kind, **_decode_message(raw, kind)})
+    except DecodeError:
+        return None
+
+
+def _decode_message(data: bytes, message: str) -> dict[str, Any]:
+    """Return a message as its JSON has it. Raise DecodeError unless all of it is understood."""
+    decoded: dict[str, Any] = {}
+    for number, content in _fields(data):
+        if message == "ObjectMeta" and number in _HIDDEN_METADATA:
             continue
-        name, kind = known.get(number, _Field(str(number), ""))
-        if kind == MAP:
-            if number != last_number:
-                yield f"{pad}{name}:"
-            pair = {at: item for at, _, item in _fields(content)}
-            yield from _text_lines(pair.get(1, b"").decode(errors="replace"), pair.get(2, b""), depth + 1)
-        elif kind in _MESSAGES:
-            yield f"{pad}{name}:"
-            yield from _message_lines(content, _MESSAGES[kind], depth + 1)
-        elif kind == TIME:
-            yield f"{pad}{name}: {_time(content)}"
-        elif kind == BOOL:
-            yield f"{pad}{name}: {'true' if content else 'false'}"
-        elif wire_type != _LENGTH_DELIMITED:
-            yield f"{pad}{name}: {content}"
-        elif kind == "" and depth < DEPTH_MAX and _looks_like_message(content):
-            yield f"{pad}{name}:"
-            yield from _message_lines(content, {}, depth + 1)
-        else:
-            yield from _text_lines(name, content, depth)
-        last_number = number
+        field = _MESSAGES[message].get(number)
+        if field is None:
+            raise DecodeError(f"{message} has no field {number}")
+        value = _decode_field(content, field.kind)
+        if field.is_list:
+            decoded.setdefault(field.name, []).append(value)
+        elif field.kind in (MAP, BYTES_MAP):
+            decoded.setdefault(field.name, {}).update(value)
+        elif value != "" and (field.name, value) != ("generation", 0):  # the API server stores unset fields, too
+            decoded[field.name] = value
+    return decoded
 
 
-def _text_lines(name: str, content: bytes, depth: int) -> Iterator[str]:
-    """Yield a name with its text: on the same line, below it if it has several lines, or as base64."""
-    pad = INDENT * depth
-    text = _as_text(content)
-    if text is None:
-        yield f"{pad}{name}: !!binary {b64encode(content).decode()}"
-    elif "\n" in text:
-        yield f"{pad}{name}: |"
-        yield from (f"{pad}{INDENT}{line}" for line in text.removesuffix("\n").split("\n"))
+def _decode_field(content: Any, kind: str) -> Any:
+    if kind in _MESSAGES:
+        return _decode_message(content, kind)
+    if kind in (NUMBER, BOOL):
+        return _number(content) if kind == NUMBER else bool(_number(content))
+    if kind == TEXT:
+        return _text(content)
+    parts = dict(_fields(content))
+    if parts.keys() - {1, 2}:
+        raise DecodeError(f"a {kind} has two fields")
+    if kind in (TIME, MICRO_TIME):
+        return _time(_number(parts.get(1, 0)), _number(parts.get(2, 0)), kind) if parts else ""
+    value = _bytes(parts.get(2, b""))
+    return {_text(parts.get(1, b"")): _text(b64encode(value) if kind == BYTES_MAP else value)}
+
+
+def _time(seconds: int, nanoseconds: int, kind: str) -> str:
+    try:
+        time = datetime.fromtimestamp(seconds, UTC)
+    except (OverflowError, ValueError, OSError) as error:
+        raise DecodeError(f"{seconds} s is no time") from error
+    fraction = f".{nanoseconds // 1000:06}" if kind == MICRO_TIME else ""
+    return f"{time:%Y-%m-%dT%H:%M:%S}{fraction}Z"
+
+
+class _ManifestDumper(yaml.SafeDumper):
+    """Writes each text so that kubectl reads the same text."""
+
+    def represent_text(self, text: str) -> yaml.ScalarNode:
+        is_block = "\n" in text.strip("\n") and not text.endswith("\n\n") and text.replace("\n", "").isprintable()
+        style = None if _PLAIN.fullmatch(text) else "|" if is_block else '"'
+        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
+
+
+_ManifestDumper.add_representer(str, _ManifestDumper.represent_text)
+
+
+def _to_yaml(content: dict[str, Any]) -> str:
+    text = yaml.dump(content, Dumper=_ManifestDumper, sort_keys=False, allow_unicode=True, width=sys.maxsize)
+    return text.removesuffix("\n")
+
+
+# -- outlines
+
+
+def _outline(api_version: str, kind: str, raw: bytes) -> Iterator[str]:
+    yield f"NOT A MANIFEST: this {kind!r} of {api_version!r} is only partly decoded."
+    yield "Fields are shown by their numbers. --raw prints the stored bytes."
+    for number, content in _fields(raw):
+        try:
+            metadata = _decode_message(content, _METADATA.kind) if number == 1 else None
+        except DecodeError:
+            metadata = None
+        yield from [_to_yaml({_METADATA.name: metadata})] if metadata else _field_lines(number, content, 0)
+
+
+def _field_lines(number: int, content: Any, depth: int) -> Iterator[str]:
+    """Yield a field: on one line, below its number if it is a message or has several lines, or as base64."""
+    label = f"{INDENT * depth}{number}:"
+    if not isinstance(content, bytes):
+        yield f"{label} {content if isinstance(content, int) else '(a group)'}"
+    elif depth < DEPTH_MAX and _looks_like_message(content):
+        yield label
+        for inner in _fields(content):
+            yield from _field_lines(*inner, depth + 1)
+    elif (text := _find_printable(content)) is None:
+        yield f"{label} !!binary {b64encode(content).decode()}"
+    elif "\n" in text or "\r" in text:
+        yield f"{label} |"
+        yield from (f"{INDENT * (depth + 1)}{line}" for line in text.splitlines())
     else:
-        yield f"{pad}{name}: {text}"
+        yield f"{label} {text}"
 
 
-def _as_text(content: bytes) -> str | None:
+def _find_printable(content: bytes) -> str | None:
     try:
         text = content.decode()
     except UnicodeDecodeError:
@@ -154,7 +231,7 @@ def _as_text(content: bytes) -> str | None:
 
 def _looks_like_message(content: bytes) -> bool:
     # Text does not begin with a control character; the tag of a message's first field is one, up to field 3.
-    if not content or (content[0] >= 0x20 and _as_text(content) is not None):
+    if not content or (content[0] >= 0x20 and _find_printable(content) is not None):
         return False
     try:
         return bool(_fields(content))
@@ -162,18 +239,30 @@ def _looks_like_message(content: bytes) -> bool:
         return False
 
 
-def _time(content: bytes) -> str:
-    parts = {number: data for number, _, data in _fields(content)}
-    try:
-        time = datetime.fromtimestamp(parts.get(1, 0), UTC)
-    except (OverflowError, ValueError, OSError):
-        return f"{parts.get(1)} s"
-    fraction = f".{parts[2] // 1000:06}" if parts.get(2) else ""
-    return f"{time:%Y-%m-%dT%H:%M:%S}{fraction}Z"
+# -- protobuf without a schema: each of these raises DecodeError if a field has another type
 
 
-def _fields(data: bytes) -> list[tuple[int, int, Any]]:
-    """Return (number, wire type, content) of a message. Raise DecodeError."""
+def _fields(data: Any) -> list[tuple[int, Any]]:
+    """Return number and content of each field of a message."""
     # An empty message has no fields of its own, so all are unknown to it, and kept as they are.
-    found = UnknownFieldSet(Empty.FromString(data))
-    return [(found[at].field_number, found[at].wire_type, found[at].data) for at in range(len(found))]
+    found = UnknownFieldSet(Empty.FromString(_bytes(data)))
+    return [(found[at].field_number, found[at].data) for at in range(len(found))]
+
+
+def _bytes(content: Any) -> bytes:
+    if not isinstance(content, bytes):
+        raise DecodeError("bytes are expected")
+    return content
+
+
+def _text(content: Any) -> str:
+    try:
+        return _bytes(content).decode()
+    except UnicodeDecodeError as error:
+        raise DecodeError("text is expected") from error
+
+
+def _number(content: Any) -> int:
+    if not isinstance(content, int):
+        raise DecodeError("a number is expected")
+    return content - (1 << 64) if content >> 63 else content
