@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import subprocess
@@ -62,6 +63,26 @@ def test_a_backup_is_made_alike_and_a_cluster_begins_with_it(flags: list[str], w
                 assert (after.hash_kv, after.kvs, after.leases) == (before.hash_kv, before.kvs, before.leases)
             else:
                 assert after.kvs == []
+
+
+@pytest.mark.parametrize("binary", [ours_binary("etcd"), None], ids=["ours", "real"])
+def test_v2_keys_of_a_running_member_are_copied_with_their_indexes(binary: Path | None, tmp_path: Path) -> None:
+    def call(server: RunningEtcd, method: str, path: str) -> dict:
+        request = urllib.request.Request(f"{server.client_url}/v2/keys/{path}", method=method)
+        with urllib.request.urlopen(request) as answer:
+            return json.load(answer)["node"]
+
+    with start_reference_etcd(tmp_path, name="data", binary=binary, flags=(V2,)) as server:
+        index = call(server, "PUT", "leader?value=old")["modifiedIndex"]
+        call(server, "PUT", f"leader?value=new&prevIndex={index}")
+        jobs = [call(server, "POST", "queue?value=job")["key"] for _ in range(2)]
+        call(server, "DELETE", jobs[0][1:])
+        before = call(server, "GET", "?recursive=true&sorted=true")
+        words = ["backup", "--data-dir=data.etcd", "--backup-dir=copy.etcd", "--with-v3=false"]
+        assert run(ours_binary("etcdutl"), *words, folder=tmp_path)[0] == 0
+    with start_reference_etcd(tmp_path, name="copy", binary=binary, flags=(V2, "--force-new-cluster")) as server:
+        assert call(server, "GET", "?recursive=true&sorted=true") == before
+        assert call(server, "POST", "queue?value=job")["key"] > jobs[1]
 
 
 def test_flags_and_missing_folders_are_refused_with_the_same_code(tmp_path: Path) -> None:

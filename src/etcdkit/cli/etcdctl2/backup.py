@@ -1,11 +1,13 @@
 """Copies a member's data directory, so that a new cluster can start from it with `etcd --force-new-cluster`.
 
-    member/snap/*.snap   the newest snapshot that the WAL contains       -> unchanged
-    member/wal           all entries after it                            -> without membership changes, under new ids
+    member/snap/*.snap   the newest snapshot that the WAL contains       -> with the newest keys of API 2, no members
+    member/wal           all entries after it                            -> only those of API 3, under new ids
     member/snap/db       the keys of API 3 (ours: member/store)          -> only if requested, without members
 
 Rules
   * Entries that are left out become empty ones: all indexes stay valid, also the index that the database has applied.
+  * Requests of API 2 are applied here, and not by the copy. They compare indexes in which the changes of members count,
+    so without those changes they would have other results.
   * All entries count as committed in the copy. The commit index on disk may be older than what clients were told, so
     every acknowledged entry is kept, and possibly one whose result is unknown.
   * The WAL is written last: an interrupted copy is not a valid data directory.
@@ -17,6 +19,7 @@ from __future__ import annotations
 
 import os
 import re
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -25,11 +28,15 @@ from typing import Final
 
 from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.pb import etcdserver_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Entry, HardState, Snapshot
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
+from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.repair.log_replay import replay_v2
+from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
-from etcdkit.storage.backend.offline import StoreReader
-from etcdkit.storage.bolt.reader import BoltReader, Item
+from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
@@ -45,6 +52,7 @@ class Places:
     """The file paths in a data directory."""
 
     def __init__(self, data_dir: str, wal_dir: str) -> None:
+        self.data_dir = DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None)
         self.snap = os.path.normpath(os.path.join(data_dir, "member", "snap"))
         self.wal = wal_dir or os.path.normpath(os.path.join(data_dir, "member", "wal"))
         self.store = os.path.normpath(os.path.join(data_dir, "member", "store"))  # not in directories of Go members
@@ -64,33 +72,61 @@ class IgnoredEntry:
     path: str = ""
 
 
+def make_empty_folder(path: str) -> None:
+    """Create a folder that only the owner may read, and its missing parents. Raise StorageError if it has files."""
+    folder = Path(path)
+    for missing in reversed([each for each in (folder, *folder.parents) if not each.exists()]):
+        missing.mkdir(mode=0o700)
+    found = sorted(os.listdir(path))
+    if found:
+        names = " ".join(quote_text(name) for name in found)
+        raise StorageError(f"expected {quote_text(path)} to be empty, got [{names}]")
+
+
 def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> None:
     """Write the copy; `on_ignored` gets each entry that is left out. Raise StorageError or OSError.
 
-    If the database is copied, too, no member may have it open.
+    If the database is copied, too, no member may have it open. Otherwise the member may run.
     """
-    snapshot = Snapshotter(source.snap).load_newest_available(valid_snapshot_entries(source.wal)) or Snapshot()
-    start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
-    contents = read_contents(source.wal, start)
+    original = find_snapshot(source.data_dir, [(each.term, each.index) for each in valid_snapshot_entries(source.wal)])
+    contents = read_contents(source.wal, WalSnapshot(original.index, original.term))
     entries = [_translate(entry, with_v3, on_ignored) for entry in contents.entries]
-    last = entries[-1] if entries else Entry(snapshot.term, snapshot.index)
+    last = entries[-1] if entries else Entry(original.term, original.index)
+    snapshot = _make_snapshot(original, contents.entries, Path(target.snap))
+    start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     if not snapshot.is_empty():
         Snapshotter(target.snap).save(snapshot)
     if with_v3:
-        _copy_database(source, Path(target.db))
+        _copy_database(source, Path(target.db), snapshot)
     else:
         _write_empty_database(Path(target.db), last)
     files.sync_directory(target.snap)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
-    _write_log(target.wal, start, entries, hard_state)
+    _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
+
+
+def _make_snapshot(original: Snapshot, entries: list[Entry], folder: Path) -> Snapshot:
+    """Return a snapshot with the keys of API 2 after all entries. `folder` takes temporary files."""
+    if not entries and original.is_empty():
+        return original
+    with tempfile.TemporaryDirectory(dir=folder) as scratch:
+        v2 = replay_v2(original, entries, Path(scratch))
+    if v2.index < original.index + len(entries):
+        raise StorageError(f"entry {v2.index + 1} of the log cannot be applied")
+    for path in (*v2.store.list_children(MEMBERS_PREFIX), *v2.store.list_children(REMOVED_PREFIX)):
+        v2.store.delete(path, recursive=True)
+    # The first entry of a log adds a member, so a snapshot can take its place.
+    place = entries[0] if original.is_empty() else original
+    return Snapshot(v2.store.dump(), place.index, place.term, ConfState())
 
 
 def _translate(entry: Entry, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> Entry:
     """Return the entry, or an empty one if the copy must not contain it."""
     ignored = _find_fault(entry, with_v3)
-    if ignored is None:
+    if ignored is not None:
+        on_ignored(ignored)
+    elif not entry.data or decode_entry_data(entry.data).kind != V2:
         return entry
-    on_ignored(ignored)
     return Entry(entry.term, entry.index, ENTRY_NORMAL)
 
 
@@ -113,9 +149,17 @@ def _find_fault(entry: Entry, with_v3: bool) -> IgnoredEntry | None:
     return None if with_v3 else IgnoredEntry(entry, "ignoring v3 raft entry")
 
 
-def _copy_database(source: Places, target: Path) -> None:
-    with StoreReader(Path(source.store)) if source.has_store else BoltReader(source.db) as reader:
-        rewrite_bolt(reader, target, {buckets.NAMES[bucket]: [] for bucket in MEMBERSHIP_BUCKETS})
+def _copy_database(source: Places, target: Path, snapshot: Snapshot) -> None:
+    replaced: dict[bytes, list[Item]] = {buckets.NAMES[bucket]: [] for bucket in MEMBERSHIP_BUCKETS}
+    with source.data_dir.open_database() as reader:
+        if snapshot.index == 1:  # A database must not be older than the snapshot, even if it has applied nothing.
+            name = buckets.NAMES[buckets.META]
+            known = (
+                dict(item for items in reader.iterate(name) for item in items) if name in reader.bucket_names() else {}
+            )
+            known[meta.CONSISTENT_INDEX] = meta.encode_u64(max(1, meta.decode_u64(known.get(meta.CONSISTENT_INDEX))))
+            replaced[name] = sorted(known.items())
+        rewrite_bolt(reader, target, replaced)
 
 
 def _write_empty_database(target: Path, last: Entry) -> None:

@@ -4,24 +4,33 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.pb import etcdserver_pb2, raft_internal_pb2, rpc_pb2
+from etcdkit.pb import etcdserver_pb2, raft_internal_pb2, raft_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState, Snapshot
+from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 
+
+def _store_of_one_member() -> bytes:
+    store = V2Store()
+    store.create("/0/members/1f/raftAttributes", '{"peerURLs":["http://localhost:2380"]}')
+    return store.dump()
+
+
 METADATA = etcdserver_pb2.Metadata(NodeID=1, ClusterID=2)
-SNAPSHOT = Snapshot(b"{}", index=2, term=1, conf_state=ConfState([1]))
+SNAPSHOT = Snapshot(_store_of_one_member(), index=2, term=1, conf_state=ConfState([1]))
+REMOVAL = raft_pb2.ConfChange(type=raft_pb2.ConfChangeRemoveNode, node_id=0x1F)
 V2_PUT = RequestV2("PUT", "/1/x", "v").encode(7)
 V3_PUT = raft_internal_pb2.InternalRaftRequest(put=rpc_pb2.PutRequest(key=b"k")).SerializeToString()
 # What follows the snapshot. The last one is not known to be committed.
 ENTRIES = [
     Entry(1, 3, data=V2_PUT),
     Entry(1, 4, data=RequestV2("PUT", "/0/members/1f/attributes", "{}").encode(8)),
-    Entry(1, 5, ENTRY_CONF_CHANGE, b"\x08\x01"),
+    Entry(1, 5, ENTRY_CONF_CHANGE, REMOVAL.SerializeToString()),
     Entry(1, 6, data=V3_PUT),
-    Entry(2, 7, data=V2_PUT),
+    Entry(2, 7, data=RequestV2("POST", "/1/queue", "job").encode(9)),
 ]
 
 

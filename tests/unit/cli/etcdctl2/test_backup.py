@@ -9,11 +9,12 @@ import pytest
 from etcdkit.cli.etcdctl2.backup import Places, copy_member
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
-from tests.unit.cli.etcdctl2.member_files import METADATA, SNAPSHOT, V2_PUT, V3_PUT, write_member
+from tests.unit.cli.etcdctl2.member_files import METADATA, SNAPSHOT, V3_PUT, write_member
 
 MEMBERSHIP = ["ignoring member attribute update on /0/members/1f/attributes", "ignoring EntryConfChange raft entry"]
 
@@ -46,10 +47,13 @@ def test_every_entry_keeps_its_place_and_is_committed(tmp_path: Path, with_v3: b
     contents = read_contents(target.wal, start)
 
     assert start == WalSnapshot(SNAPSHOT.index, SNAPSHOT.term)
-    assert Snapshotter(target.snap).load_newest_available([start]) is not None
+    v2store = V2Store()
+    v2store.recovery(Snapshotter(target.snap).load_newest_available([start]).data)
+    assert v2store.find_value("/1/x") == "v" and v2store.list_children("/0/members") == []
+    assert v2store.list_children("/1/queue") == [f"/1/queue/{6:020}"]  # as the member named it
     assert ignored == [*MEMBERSHIP, *([] if with_v3 else ["ignoring v3 raft entry"])]
     assert [(entry.index, entry.type) for entry in contents.entries] == [(at, ENTRY_NORMAL) for at in range(3, 8)]
-    assert [entry.data for entry in contents.entries] == [V2_PUT, b"", b"", V3_PUT if with_v3 else b"", V2_PUT]
+    assert [entry.data for entry in contents.entries] == [b"", b"", b"", V3_PUT if with_v3 else b"", b""]
     assert (contents.hard_state.term, contents.hard_state.commit) == (2, 7)
     metadata = etcdserver_pb2.Metadata.FromString(contents.metadata)
     assert not {metadata.NodeID, metadata.ClusterID} & {METADATA.NodeID, METADATA.ClusterID}

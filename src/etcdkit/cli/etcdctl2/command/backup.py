@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import datetime
 import os
-from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.go_text import quote_text
-from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member
+from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.cli.etcdctl2.session import V2Session
@@ -21,7 +19,7 @@ def run(session: V2Session) -> None:
     source = Places(flags.string("data-dir"), flags.string("wal-dir"))
     target = Places(flags.string("backup-dir"), flags.string("backup-wal-dir"))
     try:
-        _make_folder(target.snap)
+        make_empty_folder(target.snap)
     except (OSError, StorageError) as error:
         raise _fatal(f"failed creating backup snapshot dir {target.snap}: {_text_of(error, 'mkdir')}") from None
     try:
@@ -34,17 +32,6 @@ def run(session: V2Session) -> None:
         copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
     except (OSError, StorageError) as error:
         raise _fatal(_text_of(error, "open")) from None
-
-
-def _make_folder(path: str) -> None:
-    """Create an empty folder that only the owner may read, and its missing parents."""
-    folder = Path(path)
-    for missing in reversed([each for each in (folder, *folder.parents) if not each.exists()]):
-        missing.mkdir(mode=0o700)
-    found = sorted(os.listdir(path))
-    if found:
-        names = " ".join(quote_text(name) for name in found)
-        raise StorageError(f"expected {quote_text(path)} to be empty, got [{names}]")
 
 
 def _text_of(error: Exception, step: str) -> str:

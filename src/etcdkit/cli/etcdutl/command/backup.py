@@ -1,7 +1,7 @@
-"""etcdutl backup: copies a stopped member's data directory; a cluster starts from the copy with --force-new-cluster.
+"""etcdutl backup: copies a member's data directory; a cluster starts from the copy with --force-new-cluster.
 
 `etcdctl backup` (API 2) does the same with other words, see `cli.etcdctl2.backup`. `etcdctl snapshot save` is better,
-unless keys of the v2 API are needed.
+unless keys of the v2 API are needed. With --with-v3=false the member may run.
 
 Upstream: etcdutl/etcdutl/backup_command.go.
 """
@@ -10,18 +10,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from pathlib import Path
+from contextlib import nullcontext
 from typing import Final
 
 from google.protobuf.text_encoding import CEscape
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.cli.etcdctl.zap import console_line
-from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member
+from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
-from etcdkit.server.repair.data_dir import DataDir
 
 # The lines of the source at which etcd writes these messages.
 CALLERS: Final = {
@@ -34,30 +32,21 @@ CALLERS: Final = {
 
 def run(session: OfflineSession) -> None:
     flags = session.flags
+    with_v3 = flags.boolean("with-v3")
     wal_dir = flags.string("wal-dir")
     source = Places(flags.string("data-dir"), wal_dir)
     target = Places(flags.string("backup-dir"), flags.string("backup-wal-dir"))
     try:
         for folder in (source.snap, source.wal):
             os.listdir(folder)
-        with DataDir(Path(flags.string("data-dir")), Path(source.wal)).lock():
-            _make_folder(Path(target.snap))
-            copy_member(source, target, with_v3=flags.boolean("with-v3"), on_ignored=_log_ignored)
+        with source.data_dir.lock() if with_v3 else nullcontext():
+            make_empty_folder(target.snap)
+            copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
     except OSError as error:
         raise Exit(ERROR, f"open {error.filename}: {(error.strerror or '').lower()}") from None
     except StorageError as error:
         raise Exit(ERROR, str(error)) from None
     _log("Trimming membership information from the backend...", "membership/store.go:141")
-
-
-def _make_folder(folder: Path) -> None:
-    """Create an empty folder that only the owner may read, and its missing parents."""
-    for missing in reversed([each for each in (folder, *folder.parents) if not each.exists()]):
-        missing.mkdir(mode=0o700)
-    found = sorted(os.listdir(folder))
-    if found:
-        names = " ".join(quote_text(name) for name in found)
-        raise StorageError(f"expected {quote_text(os.fspath(folder))} to be empty, got [{names}]")
 
 
 def _log_ignored(ignored: IgnoredEntry) -> None:
