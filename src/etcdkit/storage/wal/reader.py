@@ -10,9 +10,10 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
-from etcdkit.base.invariant import LogRefused
+from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.storage.wal import files
 from etcdkit.storage.wal.names import SegmentName, check_sequence, list_segments, select_segments
 from etcdkit.storage.wal.record import (
@@ -20,6 +21,7 @@ from etcdkit.storage.wal.record import (
     STATE,
     MalformedRecord,
     WalSnapshot,
+    decode_entry,
     decode_hard_state,
     decode_snapshot,
 )
@@ -72,11 +74,11 @@ def replay_segments(start: WalSnapshot, segments: Iterable[SegmentBytes], count:
         # The checksum of the first segment (sequence 0) always starts from zero.
         known_crc = 0 if not sequence else chain_crc
         segment = Segment(data, name, chain_crc=known_crc, is_last=number == count)
-        try:
-            for record_type, payload in segment.records():
+        for record_type, payload in segment.records():
+            try:
                 add(record_type, payload)
-        except MalformedRecord as fault:
-            raise segment.error(segment.end, str(fault)) from fault
+            except MalformedRecord as fault:
+                raise _refuse_record(segment, payload, fault) from fault
         chain_crc = segment.crc
     if segment is None:
         raise LogRefused("wal: file not found: there is no segment")
@@ -112,16 +114,31 @@ def committed_snapshots(segments: Iterable[SegmentBytes], count: int) -> list[Wa
     for number, (path, sequence, data) in enumerate(segments, 1):
         known_crc = 0 if not sequence else chain_crc
         segment = Segment(data, path, chain_crc=known_crc, is_last=number == count)
-        try:
-            for record_type, payload in segment.records():
+        for record_type, payload in segment.records():
+            try:
                 if record_type == SNAPSHOT:
                     snapshots.append(decode_snapshot(payload))
                 elif record_type == STATE:
                     commit = decode_hard_state(payload).commit
-        except MalformedRecord as fault:
-            raise segment.error(segment.end, str(fault)) from fault
+            except MalformedRecord as fault:
+                raise _refuse_record(segment, payload, fault) from fault
         chain_crc = segment.crc
     return [snapshot for snapshot in snapshots if snapshot.index <= commit]
+
+
+def _refuse_record(segment: Segment, payload: bytes, fault: MalformedRecord) -> StorageError:
+    """Return the error for a record with the right checksum, whose data is therefore as it was written.
+
+    If the data is that of any known record, its type or its place in the log is wrong: that is damage.
+    """
+    for decode in (decode_entry, decode_hard_state, decode_snapshot):  # metadata has the form of a snapshot record
+        with suppress(MalformedRecord):
+            decode(payload)
+            return segment.error(segment.end, str(fault))
+    return StorageError(
+        f"wal: {segment.name} has a record of an unknown form at offset {segment.end} ({fault}). Its checksum is "
+        "right, so a newer etcd has probably written it: start that version on this directory"
+    )
 
 
 def repair(path: str, fd: int, end: int) -> None:

@@ -106,13 +106,19 @@ def encode_frame(record_type: int, crc: int, data: bytes | None, marks: int = 0)
 def decode_entry(data: bytes) -> Entry:
     """Return the entry in `data`, which must hold nothing else. Raise MalformedRecord."""
     try:
-        entry_type = data[1]
-        if data[0] != 0x08 or data[2] != 0x10 or entry_type > ENTRY_CONF_CHANGE_V2:
+        # etcd 3.7 leaves out the type of a normal entry.
+        entry_type = ENTRY_NORMAL
+        position = 0
+        if data[0] == 0x08:
+            entry_type = data[1]
+            position = 2
+        if data[position] != 0x10 or entry_type > ENTRY_CONF_CHANGE_V2:
             raise MalformedRecord("entry is malformed or of unknown type")
-        term = data[3]
-        position = 4
+        term = data[position + 1]
         if term > 127:
-            term, position = decode_varint(data, 3)
+            term, position = decode_varint(data, position + 1)
+        else:
+            position += 2
         if data[position] != 0x18:
             raise MalformedRecord("entry is malformed")
         index, position = decode_varint(data, position + 1)

@@ -2,11 +2,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import google_crc32c
 import pytest
 
-from etcdkit.base.invariant import StorageError
+from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState
-from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_entries
+from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, record, valid_snapshot_entries
+from etcdkit.storage.wal.reader import SegmentBytes, replay_segments
 
 
 def write_log(directory: Path, segment_bytes: int = 2000) -> list[Entry]:
@@ -89,3 +91,18 @@ def test_no_log_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="file not found"):
         read_contents(str(tmp_path), WalSnapshot())
     assert valid_snapshot_entries(str(tmp_path)) == []
+
+
+@pytest.mark.parametrize(
+    ("data", "is_damage"),
+    [(b"\x10\x01\x18\x01\x28\x01", False), (b"\x08\x01\x10\x00\x18\x01", True)],
+    ids=["an entry with a field 5", "a hard state whose type says entry"],
+)
+def test_a_record_with_the_right_checksum_is_damage_only_if_its_form_is_known(data: bytes, is_damage: bool) -> None:
+    crc = google_crc32c.value(b"m")
+    log = record.encode_frame(record.CRC, 0, None) + record.encode_frame(record.METADATA, crc, b"m")
+    log += record.encode_frame(record.ENTRY, google_crc32c.extend(crc, data), data)
+
+    with pytest.raises(StorageError, match="is damaged" if is_damage else "a newer etcd") as caught:
+        replay_segments(WalSnapshot(), [SegmentBytes("0.wal", 0, log)], 1)
+    assert isinstance(caught.value, LogRefused) == is_damage  # only that gets the advice of a rescue

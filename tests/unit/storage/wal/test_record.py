@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdkit.base.varint import encode_varint
 from etcdkit.pb import raft_pb2, wal_pb2
 from etcdkit.pb.raft_values import ConfState, Entry, HardState
 from etcdkit.storage.wal import record
@@ -109,3 +110,11 @@ def test_a_frame_is_go_s_record_padded_to_eight_bytes(kind: int, crc: int, data:
 
 def test_entry_types_are_raft_s() -> None:
     assert raft_pb2.EntryConfChangeV2 == 2
+
+
+@pytest.mark.parametrize("term", [2, 300])
+@pytest.mark.parametrize("data", [b"", b"request"])
+def test_a_normal_entry_of_etcd_37_has_no_type(term: int, data: bytes) -> None:
+    encoded = b"\x10" + encode_varint(term) + b"\x18\x07" + (b"\x22%c%b" % (len(data), data) if data else b"")
+
+    assert record.decode_entry(encoded) == Entry(term, 7, 0, data)
