@@ -192,6 +192,9 @@ class VirtualBackend:
     def size_bytes(self) -> int:
         return 0
 
+    def overhead_bytes(self) -> int:
+        return 0
+
     def size_in_use_bytes(self) -> int:
         return 0
 
