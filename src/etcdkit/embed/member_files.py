@@ -17,6 +17,7 @@ from etcdkit.server.bootstrap.recover import Folders, Recovered
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.bolt.import_bolt import import_bolt, open_or_import
 from etcdkit.storage.rescue_command import rescue_hint
 
@@ -31,6 +32,7 @@ def open_backend(
             folders.member,
             batch_interval_seconds=config.batch_interval_seconds,
             batch_limit=config.batch_limit,
+            map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
             wake=wake,
         )
 

@@ -1,7 +1,7 @@
 """`--experimental-memory-mlock`: locks the member's memory, so that the kernel does not swap it out or drop pages.
 
-The store is a file that LMDB maps into memory. The mapping is 1 TiB of addresses, but only the existing part of the
-file uses memory. So the whole process is locked, each page when it is first used (MCL_ONFAULT): the store as it is read
+The store is a file that LMDB maps into memory. The mapping is larger than the file, but only the existing part of
+it uses memory. So the whole process is locked, each page when it is first used (MCL_ONFAULT): the store as it is read
 at the start, its growth, and later replacements. etcd locks only its database file.
 
 The kernel counts addresses, not pages, against RLIMIT_MEMLOCK: the limit must be infinite, or the process privileged

@@ -54,7 +54,9 @@ class Quota:
         let_through = self._let_through
         while let_through and let_through[0][0] not in pending:
             self._let_through_bytes -= let_through.popleft()[1]
-        if self._backend.size_bytes() + self._let_through_bytes + cost >= self.limit_bytes:
+        # Without the overhead, so that a quota of a few pages holds as much as in etcd.
+        size = self._backend.size_bytes() - self._backend.overhead_bytes()
+        if size + self._let_through_bytes + cost >= self.limit_bytes:
             return False
         let_through.append((request_id, cost))
         self._let_through_bytes += cost

@@ -47,9 +47,10 @@ from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.install_job import InstallJob
 from etcdkit.storage.backend.jobs import Job, JobError, Jobs
+from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
-from etcdkit.storage.backend.store_version import MAP_BYTES, StoreFolder, StoreVersion
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.view import BackendView
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.schema import buckets, meta
@@ -139,11 +140,7 @@ class Backend:
         store = StoreFolder(Path(directory) / "store")
         version: StoreVersion | None = None
         try:
-            path = store.find_current()
-            is_new = path is None
-            version = StoreVersion(path or store.begin_version(), map_size=map_size)
-            if is_new:
-                store.finish_version(version.path, origin="new")
+            version = store.open_current(map_size)
             return cls(
                 store,
                 version,
@@ -502,6 +499,10 @@ class Backend:
         """Return the size without free pages: etcd's dbSizeInUse."""
         return self._used_bytes + self._bytes + self._frozen_bytes
 
+    def overhead_bytes(self) -> int:
+        """Return by how much the same content is larger here than in bbolt, which puts small buckets on one page."""
+        return min(buckets.COUNT * self._page_bytes, self._file_bytes)
+
     # -- internal
 
     def _is_commit_due(self, now: float) -> bool:
@@ -527,6 +528,7 @@ class Backend:
     def _freeze(self) -> bool:
         if not self._ops and self._index == self._frozen_index:
             return False
+        self._grow_map()
         tables: Tables = self._live
         if self._index != self._frozen_index:
             tables[buckets.META][meta.CONSISTENT_INDEX] = meta.encode_u64(self._index)
@@ -550,6 +552,17 @@ class Backend:
         self._dirty_since = None
         self._is_commit_asked = False
         return True
+
+    def _grow_map(self) -> None:
+        """Make the map larger if the next commits may need it. No commit is in flight."""
+        size = self._version.find_larger_map(self._file_bytes + self._bytes)
+        if size is not None:
+            self._reader.close()
+            try:
+                self._version.resize_map(size)
+            except lmdb.Error as error:
+                self._poison(error)
+            self._renew_reader()
 
     def _finish_commit(self) -> None:
         """Wait until the commit in flight is on disk."""
@@ -580,7 +593,8 @@ class Backend:
 
     def _renew_reader(self) -> None:
         self._reader = BackendReader(self._version)
-        page_bytes = self._version.env.stat()["psize"]
+        page_bytes: int = self._version.env.stat()["psize"]
+        self._page_bytes = page_bytes
         self._file_bytes = (self._version.env.info()["last_pgno"] + 1) * page_bytes
         self._used_bytes = min(self._file_bytes, self._reader.pages_in_use() * page_bytes)
 

@@ -1,4 +1,4 @@
-"""Explains failures caused by a full disk or a damaged page.
+"""Explains failures caused by a full disk, a full map or a damaged page.
 
 LMDB reports a short write as `Input/output error`, which sounds like a broken disk.
 """
@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 from etcdkit.storage.rescue_command import rescue_hint
 
 # If less is free, the commit failed because the disk is full.
@@ -23,6 +24,8 @@ def explain_failure(failure: StorageError, path: Path) -> StorageError:
     """Return `failure`; if the disk below `path` is full or a page is damaged, the text also tells what to do."""
     if any(name in str(failure) for name in DAMAGED):
         return StorageError(f"{failure}. {rescue_hint(path.parent)}")
+    if "MDB_MAP_FULL" in str(failure):
+        return StorageError(f"{failure}: {NO_ADDRESSES_HINT}")
     try:
         free = shutil.disk_usage(path).free
     except OSError:

@@ -20,25 +20,35 @@ import fcntl
 import json
 import os
 import shutil
+from contextlib import closing
 from pathlib import Path
 from typing import Any, Final
 
 import lmdb
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
+from etcdkit.storage.backend.map_size import MAP_BYTES, NO_ADDRESSES_HINT, choose_map_bytes, fits, is_nearly_full
 from etcdkit.storage.backend.page_check import check_pages
 from etcdkit.storage.backend.wholeness import check_whole
 from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets
 
 SCHEMA_VERSION: Final = 1
-# 1 TiB of address space, never resized: resizing invalidates readers.
-MAP_BYTES: Final = 1 << 40
 # LMDB's default. Every process and every read transaction takes one slot.
 READERS_MAX: Final = 126
 
 _POINTER: Final = "current"
 _BUILDING: Final = "building"
+# What LMDB raises for wrong content. Its other errors are about memory, permissions, locks and the disk.
+_DAMAGE: Final = (
+    lmdb.InvalidError,
+    lmdb.VersionMismatchError,
+    lmdb.CorruptedError,
+    lmdb.PageNotFoundError,
+    lmdb.NotFoundError,
+    lmdb.IncompatibleError,
+)
 
 
 class StoreVersion:
@@ -47,14 +57,24 @@ class StoreVersion:
     def __init__(
         self, path: Path, *, map_size: int = MAP_BYTES, readonly: bool = False, is_shared: bool = True
     ) -> None:
-        """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open."""
+        """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open.
+
+        `map_size` is a wish, see map_size.py. A reader maps only the file.
+        """
         self.path = path
         self.pins = 0  # Read transactions besides the backend's own; a replaced version is closed when there are none.
         self.number = int(path.name)
+        data = path / "data.mdb"
+        file_format = read_format(data)
+        if file_format not in ENGINES:
+            raise StorageError(f"{data} has LMDB's file format {file_format}, which this program does not read")
+        file_bytes = data.stat().st_size if data.exists() else 0
+        self._map_bytes = max(file_bytes, 1) if readonly else choose_map_bytes(file_bytes, map_size)
         try:
             self.env = lmdb.open(
                 os.fspath(path),
-                map_size=map_size,
+                lib_version=ENGINES[file_format],
+                map_size=self._map_bytes,
                 max_dbs=buckets.COUNT,
                 max_readers=READERS_MAX,
                 mode=0o600,
@@ -62,8 +82,26 @@ class StoreVersion:
                 lock=is_shared,
             )
             self.dbs = tuple([self.env.open_db(name, create=not readonly) for name in buckets.NAMES])
-        except lmdb.Error as error:
+        except _DAMAGE as error:
             raise StorageError(f"cannot open the store {path}: {error}. {rescue_hint(path.parent)}") from error
+        except lmdb.MemoryError as error:
+            raise StorageError(f"cannot open the store {path}: {error}: {NO_ADDRESSES_HINT}") from error
+        except lmdb.Error as error:
+            raise StorageError(f"cannot open the store {path}: {error}") from error
+
+    def find_larger_map(self, file_bytes: int) -> int | None:
+        """Return the size to which the map should grow for such a file; None if it need not, or cannot now."""
+        if self.pins or not is_nearly_full(file_bytes, self._map_bytes):
+            return None
+        size = choose_map_bytes(file_bytes, 0)
+        # If LMDB cannot make the new map, it has lost the old one too.
+        return size if size > self._map_bytes and fits(size) else None
+
+    def resize_map(self, size: int) -> None:
+        """Replace the map. No transaction may be open."""
+        assert not self.pins
+        self.env.set_mapsize(size)
+        self._map_bytes = size
 
     def close(self) -> None:
         """Close the environment. No transaction may be open."""
@@ -113,11 +151,38 @@ class StoreFolder:
         if not (current / "data.mdb").exists():
             hint = rescue_hint(self.directory)
             raise StorageError(f"the store {self.directory} points to version {number}, which is missing. {hint}")
-        check_whole(current / "data.mdb")
-        check_pages(current / "data.mdb")
+        if read_format(current / "data.mdb") == OWN_FORMAT:
+            check_whole(current / "data.mdb")
+            check_pages(current / "data.mdb")
         if not self._is_readonly:
             (current / _BUILDING).unlink(missing_ok=True)
         return current
+
+    def open_current(self, map_size: int) -> StoreVersion:
+        """Open the current version for writing. Make it if there is none, convert it if it has another format."""
+        path = self.find_current()
+        if path is None:
+            return self._make_current(None, map_size)
+        if read_format(path / "data.mdb") == OWN_FORMAT:
+            return StoreVersion(path, map_size=map_size)
+        with closing(StoreVersion(path, readonly=True)) as old:
+            version = self._make_current(old, max(map_size, 2 * (path / "data.mdb").stat().st_size))
+        self.remove(path)
+        return version
+
+    def _make_current(self, old: StoreVersion | None, map_size: int) -> StoreVersion:
+        """Make a new current version with the items of `old`."""
+        version = StoreVersion(self.begin_version(), map_size=map_size)
+        try:
+            if old is not None:
+                with old.env.begin() as source, version.env.begin(write=True) as target:
+                    for old_db, new_db in zip(old.dbs, version.dbs, strict=True):
+                        target.cursor(new_db).putmulti(source.cursor(old_db).iternext(), append=True)
+            self.finish_version(version.path, origin="new" if old is None else "conversion")
+        except BaseException:
+            version.close()
+            raise
+        return version
 
     def begin_version(self) -> Path:
         """Make the folder of a new version, marked as unfinished."""

@@ -20,7 +20,7 @@ import lmdb
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.long_keys import stored_item
-from etcdkit.storage.backend.store_version import MAP_BYTES, StoreFolder, StoreVersion
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
@@ -29,6 +29,8 @@ from etcdkit.storage.schema.revisions import is_revision
 
 # LMDB keeps the changed pages of a transaction in memory, so commit after this many bytes.
 COMMIT_BYTES = 32 * 1024 * 1024
+# LMDB needs about twice the room of bbolt if values are a little over half a page; this leaves a margin.
+LMDB_FACTOR_MAX = 4
 
 
 def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> Backend:
@@ -37,14 +39,9 @@ def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> 
     `options` are those of Backend.open.
     """
     db = Path(directory) / "snap" / "db"
-    store = StoreFolder(Path(directory) / "store")
-    try:
-        has_store = store.find_current() is not None
-    finally:
-        store.close()
     if not db.exists():
         return Backend.open(directory, **options)
-    if not has_store:
+    if not has_store(Path(directory)):
         import_bolt(db, directory)
         return Backend.open(directory, **options)
     backend = Backend.open(directory, **options)
@@ -54,6 +51,15 @@ def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> 
         backend.close()
         raise
     return backend
+
+
+def has_store(directory: Path) -> bool:
+    """Return whether a member's folder has a store of ours. Raise StorageError if that is damaged or in use."""
+    store = StoreFolder(directory / "store")
+    try:
+        return store.find_current() is not None
+    finally:
+        store.close()
 
 
 def check_not_newer(db: Path, backend: Backend) -> None:
@@ -77,13 +83,12 @@ def import_bolt(
     target_dir: Path | str | os.PathLike[str],
     *,
     origin: str = "bbolt",
-    map_size: int = MAP_BYTES,
 ) -> None:
     """Make `target_dir`/store from a bbolt file, replacing what is there. The store must not be open."""
     store = StoreFolder(Path(target_dir) / "store")
     try:
         old = store.find_current()
-        new = build_version(store, Path(path), map_size=map_size)
+        new = build_version(store, Path(path))
         store.finish_version(new, origin=origin)
         if old is not None:
             store.remove(old)
@@ -91,9 +96,7 @@ def import_bolt(
         store.close()
 
 
-def build_version(
-    store: StoreFolder, path: Path, *, map_size: int = MAP_BYTES, on_progress: Callable[[int], None] | None = None
-) -> Path:
+def build_version(store: StoreFolder, path: Path, *, on_progress: Callable[[int], None] | None = None) -> Path:
     """Build a store version from a bbolt file, without making it current. On failure it is removed."""
     with BoltReader(path) as reader:
         unknown = [name for name in reader.bucket_names() if name not in buckets.BY_NAME]
@@ -101,7 +104,7 @@ def build_version(
             raise BoltError(f"{path} has buckets that this version does not know: {b', '.join(unknown)!r}")
         folder = store.begin_version()
         try:
-            version = StoreVersion(folder, map_size=map_size)
+            version = StoreVersion(folder, map_size=LMDB_FACTOR_MAX * path.stat().st_size)
             try:
                 _fill(version, reader, on_progress)
             finally:

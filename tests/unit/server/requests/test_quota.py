@@ -38,7 +38,7 @@ def backend(tmp_path: Path) -> Iterator[Backend]:
 
 
 def quota_with_room(backend: Backend, room_bytes: int) -> Quota:
-    return Quota(backend, backend.size_bytes() + room_bytes)
+    return Quota(backend, backend.size_bytes() - backend.overhead_bytes() + room_bytes)
 
 
 def has_room(quota: Quota, kind: int, request: Any) -> bool:

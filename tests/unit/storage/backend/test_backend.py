@@ -231,7 +231,9 @@ def test_sizes_grow_with_writes_and_shrink_in_use_with_deletes(backend: Backend)
     assert backend.size_in_use_bytes() < used // 2
 
 
-def test_a_full_map_poisons_the_backend(tmp_path: Path) -> None:
+def test_a_full_map_poisons_the_backend(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("etcdkit.storage.backend.map_size.ROOM_BYTES_MIN", 1)
+    monkeypatch.setattr("etcdkit.storage.backend.store_version.fits", lambda size: False)  # no addresses to grow
     backend = Backend.open(tmp_path, map_size=1 << 20)
     backend.put(buckets.KEY, encode_revision(1, 0), b"kept")
     backend.end_entry(1, 1)
@@ -239,7 +241,7 @@ def test_a_full_map_poisons_the_backend(tmp_path: Path) -> None:
     backend.put(buckets.KEY, encode_revision(2, 0), bytes(2 << 20))
     backend.end_entry(2, 1)
 
-    with pytest.raises(StorageError, match="MDB_MAP_FULL"):
+    with pytest.raises(StorageError, match="MDB_MAP_FULL.*ulimit -v"):
         backend.flush()
 
     for action in (
