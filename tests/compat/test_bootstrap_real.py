@@ -26,7 +26,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.server.bootstrap.join_cluster import is_bootstrapped, join
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.server.bootstrap.recover import Folders, Identity, recover
+from etcdkit.server.bootstrap.recover import Folders, Identity, force, recover
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.peer_http import fetch
 from tests.ours import ours_binary
@@ -350,7 +350,8 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     member = tmp_path / "ours" / "member"
     folders = Folders(member=member, wal=member / "wal")
     identity = Identity(name="m1", initial_advertise_peer_urls=("http://x:1",), initial_cluster_token="")
-    ours = recover(folders, identity, is_forced=True)
+    ours = recover(folders, identity)
+    force(ours)
     ours.wal.close()
 
     count = len(before.entries)

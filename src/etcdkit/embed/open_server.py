@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
+import shutil
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -20,12 +21,14 @@ from etcdkit.embed.member_files import check_v2_content, open_backend, with_way_
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
+from etcdkit.server.bootstrap.log_versions import check_log_versions
 from etcdkit.server.bootstrap.recover import (
     Folders,
     Identity,
     Recovered,
     check_backend,
     commit_applied,
+    force,
     prepare_backend,
     recover,
 )
@@ -36,6 +39,7 @@ from etcdkit.server.server import Server
 from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.bolt.import_bolt import has_store
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, Receiver, Timeouts
 from etcdkit.transport.peer_http import fetch
 
@@ -94,14 +98,26 @@ def open_server(
 def open_files(
     config: Config, log: logging.Logger, folders: Folders, identity: Identity, wake: Callable[[], None]
 ) -> tuple[Recovered, Backend]:
-    """Recover the member of `folders`, and open its backend. `wake` is called on the backend's worker thread."""
-    recovered = recover(folders, identity, unsafe_no_fsync=config.unsafe_no_fsync, is_forced=config.force_new_cluster)
+    """Recover the member of `folders`, and open its backend. `wake` is called on the backend's worker thread.
+
+    If the files are refused, the store or log that was made for them is removed: it would get the next start refused.
+    """
+    recovered = recover(folders, identity, unsafe_no_fsync=config.unsafe_no_fsync)
     with ExitStack() as opened:  # closed again if the start fails here
         opened.callback(recovered.wal.close)
         check_v2_content(recovered, config.v2_deprecation, log)
+        had_store = has_store(folders.member)
         backend = open_backend(config, folders, recovered, log, wake)
+        if not had_store:
+            opened.callback(shutil.rmtree, folders.member / "store", ignore_errors=True)
+        if recovered.is_new:
+            opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
         opened.callback(backend.close)
+        if not had_store:
+            check_log_versions(recovered, backend)
         check_backend(recovered, backend)
+        if config.force_new_cluster and not recovered.is_new:
+            force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
         prepare_backend(backend)
         opened.pop_all()

@@ -122,13 +122,10 @@ class Recovered:
         return voters == {self.member_id}
 
 
-def recover(
-    folders: Folders, identity: Identity, *, unsafe_no_fsync: bool = False, is_forced: bool = False
-) -> Recovered:
+def recover(folders: Folders, identity: Identity, *, unsafe_no_fsync: bool = False) -> Recovered:
     """Recover the member from `folders`; if they are empty, create the member that `identity` describes.
 
-    `is_forced` is --force-new-cluster: the member becomes the only one of its cluster. Raises StorageError if files are
-    damaged.
+    Raises StorageError if files are damaged.
     """
     folders.make()
     snapshotter = Snapshotter(str(folders.snap))
@@ -136,21 +133,17 @@ def recover(
         if identity.existing_cluster is not None:
             return _join(folders, snapshotter, identity.existing_cluster, unsafe_no_fsync)
         return _found(folders, snapshotter, identity.new_cluster(), unsafe_no_fsync)
-    recovered = _restart(folders, snapshotter, identity, unsafe_no_fsync)
-    if is_forced:
-        try:
-            _force(recovered)
-        except BaseException:
-            recovered.wal.close()
-            raise
-    return recovered
+    return _restart(folders, snapshotter, identity, unsafe_no_fsync)
 
 
 def prepare_backend(backend: Backend) -> None:
-    """Write the key that every store of etcd has after its first start: the auth revision, which begins at 1."""
+    """Make the store look like that of etcd 3.5 after a start."""
+    # A snapshot of 3.6 or later brings it. In our own snapshots it would claim a version that they do not have.
+    if backend.get(buckets.META, meta.STORAGE_VERSION) is not None:
+        backend.delete(buckets.META, meta.STORAGE_VERSION)
     if backend.get(buckets.AUTH, AUTH_REVISION_KEY) is None:
         backend.put(buckets.AUTH, AUTH_REVISION_KEY, meta.encode_u64(1))
-        backend.end_batch()
+    backend.end_batch()
 
 
 def check_backend(recovered: Recovered, backend: Backend) -> None:
@@ -161,9 +154,11 @@ def check_backend(recovered: Recovered, backend: Backend) -> None:
     """
     last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
     if backend.consistent_index > last_index:
+        why = "they do not belong together, or the log was lost"
+        if recovered.is_new:
+            why = f"{recovered.wal.directory} has no log. Check --wal-dir first; go on only if the log is lost"
         raise LogRefused(
-            f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: "
-            "they do not belong together, or the log was lost"
+            f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: {why}"
         )
     if backend.consistent_index < recovered.snapshot.index:
         raise LogRefused(
@@ -280,8 +275,8 @@ def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb
     contents.entries = entries
 
 
-def _force(recovered: Recovered) -> None:
-    """Make `recovered` the only member of its cluster, on disk and in memory."""
+def force(recovered: Recovered) -> None:
+    """--force-new-cluster: make a restarted member the only one of its cluster, on disk and in memory."""
     forced = force_new_cluster(
         recovered.member_id,
         recovered.snapshot.conf_state,

@@ -207,7 +207,7 @@ class ClusterMembership:
         for path in self._v2store.list_children(REMOVED_PREFIX):
             self._removed.add(int(path.rsplit("/", 1)[1], 16))
         self.version = self._v2store.find_value(VERSION_PATH) or ""
-        self.downgrade_target = _recover_downgrade(self._backend.get(buckets.CLUSTER, records.DOWNGRADE))
+        self.downgrade_target = read_downgrade(self._backend)
         self._check_local_version()
 
     def _recover_member(self, path: str) -> Member:
@@ -218,7 +218,9 @@ class ClusterMembership:
         return Member.from_json(json.dumps(record | {"id": int(path.rsplit("/", 1)[1], 16)}))
 
 
-def _recover_downgrade(value: bytes | None) -> str:
+def read_downgrade(backend: BucketStore) -> str:
+    """Return the target of the downgrade that is allowed; "" if there is none."""
+    value = backend.get(buckets.CLUSTER, records.DOWNGRADE)
     if value is None:
         return ""
     try:

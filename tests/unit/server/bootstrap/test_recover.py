@@ -13,7 +13,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
-from etcdkit.server.bootstrap.recover import Folders, Recovered, check_backend, commit_applied, recover
+from etcdkit.server.bootstrap.recover import Folders, Recovered, check_backend, commit_applied, force, recover
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
@@ -130,7 +130,8 @@ def test_one_of_three_is_not_alone_until_it_is_forced(tmp_path: Path) -> None:
         [member.name for member in IDENTITY_OF_THREE.new_cluster().members],
     )
 
-    forced = recover(folders, IDENTITY_OF_THREE, is_forced=True)
+    forced = recover(folders, IDENTITY_OF_THREE)
+    force(forced)
     forced.wal.close()
     again = recover(folders, IDENTITY_OF_THREE)
     again.wal.close()
@@ -142,7 +143,8 @@ def test_one_of_three_is_not_alone_until_it_is_forced(tmp_path: Path) -> None:
 def test_to_force_is_nothing_to_a_member_that_is_alone(tmp_path: Path) -> None:
     new = recover_and_close(tmp_path)
 
-    forced = recover(folders_in(tmp_path), IDENTITY, is_forced=True)
+    forced = recover(folders_in(tmp_path), IDENTITY)
+    force(forced)
     forced.wal.close()
 
     assert (forced.entries, forced.hard_state, forced.is_alone) == (new.entries, new.hard_state, True)

@@ -1,0 +1,20 @@
+"""A start without the member's --wal-dir is refused, and leaves nothing that would mislead a later one."""
+
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+from tests.reference_cluster import start_reference_cluster
+
+
+def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
+    flags = [f"--wal-dir={tmp_path / 'wal'}"]
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=flags) as cluster:
+        member = cluster.members[0]
+        cluster.ctl("put", "k", "v")
+
+        member.restart(flags=[], wait=False)
+        assert member.running.process.wait(PATIENCE_SECONDS) == 1
+        assert "Check --wal-dir first" in member.log_path.read_text()
+        assert not (member.data_dir / "member/wal").exists()
+
+        member.restart(flags=flags)
+        assert cluster.ctl("get", "k").split() == ["k", "v"]
