@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import sys
 
 from etcdkit.base.pem import PEM_BYTES_MAX, normalized_file, read_blocks
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
@@ -29,7 +30,7 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
         if cert:
             files = f"{cert}, {key}"
             with normalized_file(cert) as cert_path, normalized_file(key) as key_path:
-                context.load_cert_chain(cert_path, key_path)
+                context.load_cert_chain(cert_path, key_path, lambda: _ask_password(key))
     except ssl.SSLError as error:
         reason = (error.reason or str(error)).lower().replace("_", " ")
         reason = "private key does not match public key" if reason == "key values mismatch" else f"{reason} ({files})"
@@ -38,6 +39,15 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     return context
+
+
+def _ask_password(key: str) -> bytes:
+    """Return the password of an encrypted key. Only a terminal is asked: other input is the command's own."""
+    if not sys.stdin.isatty():
+        raise Exit(BAD_ARGS, f"tls: failed to parse private key: {key} is protected by a password")
+    from etcdkit.cli.etcdctl.password import ask
+
+    return ask(f"Password of {key}: ")
 
 
 def _holds_pem(path: str) -> bool:

@@ -7,9 +7,11 @@ import sys
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 
 from etcdkit import Client
 from etcdkit.testing import EtcdServer
+from etcdkit.testing.certificates import Certificates
 from tests.patience import PATIENCE_SECONDS
 
 
@@ -80,6 +82,17 @@ def test_bad_input_gets_one_line(line: str, text: str, tmp_path: Path) -> None:
 
     assert done.returncode != 0 and "Traceback" not in done.stderr
     assert done.stderr.splitlines()[-1].startswith("Error: ") and text in done.stderr
+
+
+def test_a_key_with_a_password_is_named(tmp_path: Path) -> None:
+    files = Certificates(tmp_path)
+    key = serialization.load_pem_private_key(files.key.read_bytes(), None)
+    protection = serialization.BestAvailableEncryption(b"secret")
+    files.key.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection))
+
+    done = etcdctl(f"--endpoints=unixs:none --cert={files.cert} --key={files.key} get a", tmp_path)
+
+    assert done.stderr == f"Error: tls: failed to parse private key: {files.key} is protected by a password\n"
 
 
 @pytest.mark.slow
