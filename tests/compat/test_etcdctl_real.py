@@ -100,7 +100,7 @@ def level_help(page: bytes) -> bytes:
         in_description = line in start or (in_description and line != b"OPTIONS:")
         flag = re.match(rb"  (-\w, |    )--[^\t]+\t+", line)
         command = re.match(rb"\t[a-z][a-z -]*\t+", line) or re.match(rb"\t.*? - ", line)
-        if not in_description:
+        if not in_description and not line.startswith(b"      --max-request-bytes="):  # a flag of etcdctl 3.6
             kept.append((flag or command or [line])[0])
     return b"\n".join(kept)
 

@@ -15,7 +15,7 @@ from tests.reference import REPOSITORY
 pytestmark = pytest.mark.slow
 
 PYTEST = ("-m", "pytest", "-W", "error", "-p", "no:cacheprovider")
-PAGE_TESTS = 6
+PAGE_TESTS = 7
 
 
 def write_blocks(folder: Path) -> list[str]:
