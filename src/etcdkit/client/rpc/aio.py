@@ -235,9 +235,8 @@ class AsyncRpcClient:
         metadata = call_metadata(await self._current_token(deadline) if token is None else token)
         connection = await self._connected(deadline)
         remaining = None if deadline is None else deadline - monotonic()
-        endpoints = len(self.health.endpoints)
         try:
-            if endpoints == 1 or not target.is_hedged or remaining is None:
+            if not target.is_hedged or remaining is None or (endpoints := len(self.health.endpoints)) == 1:
                 answer: bytes | None = await connection.channel.unary(target.path, body, remaining, metadata)
             else:
                 patience = remaining / endpoints

@@ -234,9 +234,8 @@ class RpcClient:
         metadata = call_metadata(self._current_token(deadline) if token is None else token)
         connection = self._connected(deadline)
         remaining = None if deadline is None else deadline - monotonic()
-        endpoints = len(self.health.endpoints)
         try:
-            if endpoints == 1 or not target.is_hedged or remaining is None:
+            if not target.is_hedged or remaining is None or (endpoints := len(self.health.endpoints)) == 1:
                 answer: bytes | None = connection.channel.unary(target.path, body, remaining, metadata)
             else:
                 patience = remaining / endpoints

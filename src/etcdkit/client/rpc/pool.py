@@ -93,9 +93,8 @@ class Pool:
 
     def find_ready(self, at: int) -> Connection | None:
         """Return the connection of a place if it is connected."""
-        self._check_open()
         connection = self._connections[at]
-        return connection if connection is not None and connection.is_ready() else None
+        return connection if connection is not None and not self._is_over and connection.is_ready() else None
 
     def dial(self, first: int, deadline: float | None, without: Collection[int] = ()) -> Connection | EtcdError | None:
         """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""

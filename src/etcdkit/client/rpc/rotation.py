@@ -15,27 +15,25 @@ AVOID_SECONDS_MAX: Final = 60.0
 class Rotation:
     """The turns of `count` endpoints. Times are those of `time.monotonic`."""
 
-    __slots__ = ("_avoided_until", "_failures", "_turn")
+    __slots__ = ("_avoided_until", "_count", "_failures", "_turn")
 
     def __init__(self, count: int) -> None:
         self._avoided_until = [0.0] * count
         self._failures = [0] * count
+        self._count = count
         self._turn = 0
 
     def next(self, now: float) -> int:
         """Return the place of the endpoint to use. If all are avoided: the one whose time ends first."""
-        count = len(self._failures)
-        for _ in range(count):
-            at = self._turn % count
-            self._turn += 1
-            if self._avoided_until[at] <= now:
-                return at
-        return min(range(count), key=self._avoided_until.__getitem__)
+        at = self._turn
+        if self._avoided_until[at] > now:
+            at = self.order(at, now)[0]
+        self._turn = (at + 1) % self._count
+        return at
 
     def order(self, first: int, now: float) -> list[int]:
         """Return all places: those that are not avoided in turn from `first`, then the others as their times end."""
-        count = len(self._failures)
-        in_turn = [(first + step) % count for step in range(count)]
+        in_turn = [(first + step) % self._count for step in range(self._count)]
         return sorted(in_turn, key=lambda at: max(self._avoided_until[at], now))
 
     def note_failure(self, at: int, now: float) -> None:

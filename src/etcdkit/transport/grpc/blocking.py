@@ -80,10 +80,7 @@ class BlockingCall:
         self._channel = channel
         self._deadline = deadline
         self._done = False
-        if deadline is not None:
-            channel.connect()  # which takes some of the time
-            metadata = client_call.with_timeout(metadata, deadline - monotonic())
-        self.stream = channel.request(path, metadata, self, message, deadline or 0.0)
+        self.stream = channel.request(path, metadata, self, message, deadline)
 
     def wait(self, until: float | None = None) -> bool:
         """Wait for the end of the call, at most until that time; return whether it is over."""
@@ -332,14 +329,17 @@ class BlockingChannel:
         metadata: Metadata,
         handler: BlockingCall | BlockingStream,
         message: bytes | None = None,
-        deadline: float = 0.0,
+        deadline: float | None = None,
     ) -> Stream:
         """Start a call, on a new connection if this one has used up its stream ids."""
-        try:
-            return self._live_session().request(path, metadata, handler, message, deadline)
-        except ConnectionError:
-            self.close()
-            return self._live_session().request(path, metadata, handler, message, deadline)
+        while True:
+            self.connect()
+            assert self._session is not None
+            fields = metadata if deadline is None else client_call.with_timeout(metadata, deadline - monotonic())
+            try:
+                return self._session.request(path, fields, handler, message, deadline or 0.0)
+            except ConnectionError:
+                self.close()
 
     def expire(self) -> None:
         """End the calls whose deadline has passed."""
@@ -390,11 +390,6 @@ class BlockingChannel:
                 keepalive.check(self._endpoint)
                 self._endpoint.flush()
         return b""
-
-    def _live_session(self) -> Session:
-        self.connect()
-        assert self._session is not None
-        return self._session
 
     def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Attempt:
         sock = socket.socket(family, socket.SOCK_STREAM)

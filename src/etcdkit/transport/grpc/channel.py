@@ -257,7 +257,8 @@ class Channel:
     async def unary(self, path: bytes, message: bytes, timeout: float | None = None, metadata: Metadata = ()) -> bytes:
         """Make one call and return the response message. `timeout` in seconds; raises EtcdError."""
         deadline = None if timeout is None else monotonic() + timeout
-        call = await self.begin(path, message, deadline, metadata)
+        call = ClientCall(self)
+        call.stream = await self._request(path, metadata, call, message, deadline)
         await call.wait()
         if client_call.never_processed(call.stream):
             call = await self.begin(path, message, deadline, metadata)
