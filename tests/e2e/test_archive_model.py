@@ -13,7 +13,7 @@ import pytest
 from tests.e2e.archives.run import Run
 from tests.reference import reference_binary
 
-SEEDS = int(os.environ.get("ETCDKIT_ARCHIVE_SEEDS", "5"))
+SEEDS = int(os.environ.get("ETCDKIT_ARCHIVE_SEEDS", "6"))
 STEPS = 12
 # The other seeds use Go's etcd: its starts and snapshots take far less CPU, and the archiver is the same.
 OURS_EVERY = 10

@@ -155,6 +155,13 @@ def test_a_stopped_service_covers_all_before_the_signal(server, start, tmp_path,
     assert "Warning" not in capfd.readouterr().err
 
 
+def test_the_service_replaces_a_full_archive_that_was_deleted(server, start, tmp_path):
+    service = start(tmp_path, "--incremental", "--every=100ms")
+    wait_until(lambda: service.printed.count("saved") >= 2)
+    list_archives(tmp_path)[0].path.unlink()
+    wait_until(lambda: any(archive.is_full for archive in list_archives(tmp_path)))
+
+
 def test_a_metrics_file_that_fails_makes_no_more_archives(server, start, tmp_path):
     service = start(tmp_path, "--every=300ms", f"--metrics-file={tmp_path}/missing/x.prom")
     wait_until(lambda: service.printed.count("cannot write") >= 2)

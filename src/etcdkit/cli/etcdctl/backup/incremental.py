@@ -20,6 +20,7 @@ import signal
 import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from math import inf
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -62,7 +63,7 @@ class IncrementalSaver:
         self._is_stopping = False
         self._pool = ThreadPoolExecutor(1)
         self._download: _Download | None = None
-        self._next_full = 0.0  # By time.monotonic.
+        self._last_download = -inf  # When it ended, by time.monotonic.
 
     def save_once(self) -> None:
         """Save all revisions since the last archive. Raise Exit."""
@@ -117,7 +118,6 @@ class IncrementalSaver:
 
     def _follow(self, follower: Follower) -> Break | None:
         """Save archives until the follower is lost or a signal comes. Raise Exit."""
-        self._next_full = max(self._next_full, time.monotonic() + self._seconds_until_full(self._full_every))
         try:
             is_last = False
             while follower.lost is None and not is_last:
@@ -131,6 +131,8 @@ class IncrementalSaver:
     def _save_step(self, follower: Follower, deadline: float) -> bool:
         """Save one archive. Return whether it is the last: it has all that was written before the signal."""
         is_last = False
+        began = time.monotonic()
+        full_due = max(began + self._seconds_until_full(self._full_every), self._last_download + self._every)
 
         def changes() -> Iterator[list[Item]]:
             nonlocal is_last
@@ -142,7 +144,7 @@ class IncrementalSaver:
             self._saver.poll()
             if self._is_stopping:
                 return True
-            self._tend_full(follower)
+            self._tend_full(follower, self._last_download < began and time.monotonic() >= full_due)
             has_tried = follower.feed is not None or follower.connects >= len(self._session.endpoints)
             # The full archive is named first, so that what was followed meanwhile continues it.
             return has_tried and self._download is None and time.monotonic() >= deadline
@@ -183,10 +185,10 @@ class IncrementalSaver:
         self._saver.save_full(ends_history=broken.ends_history)
         return True
 
-    def _tend_full(self, follower: Follower) -> None:
+    def _tend_full(self, follower: Follower, is_due: bool) -> None:
         """Begin a regular full archive if it is due, or name it if it is complete."""
         if self._download is None:
-            if follower.is_current and time.monotonic() >= self._next_full:
+            if is_due and follower.is_current:
                 revision = self._pool.submit(self._saver.download_full, [follower.endpoint])
                 self._download = _Download(revision, follower.feed)
         elif self._download.revision.done():
@@ -199,7 +201,7 @@ class IncrementalSaver:
                     raise Exit(ERROR, "the connection was lost while a full archive was made; it is made again")
                 self._saver.is_full_failing = False
                 self._saver.publish(self._saver.folder.part(FULL_PART), None, revision_of_full)
-            self._next_full = time.monotonic() + (self._every if self._saver.is_failing else self._full_every)
+            self._last_download = time.monotonic()
 
     def _abandon_download(self) -> None:
         download, self._download = self._download, None
