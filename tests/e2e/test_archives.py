@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import signal
 import tarfile
 import time
@@ -16,7 +17,8 @@ from etcdkit.cli.etcdutl.archive.folder import is_pending, list_archives
 from etcdkit.cli.etcdutl.archive.lineage import read_histories
 from etcdkit.cli.etcdutl.archive.timeline import format_time
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.testing import EtcdServer
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.run import read_keys
@@ -34,8 +36,8 @@ RELEASED = Path(__file__).parent / "archives/etcdkit-0.1.0.tar.xz"
 
 
 @pytest.fixture
-def server():
-    with EtcdServer() as server:
+def server(tmp_path):
+    with EtcdServer(flags=[f"--data-dir={tmp_path}/etcd.etcd"]) as server:
         yield server
 
 
@@ -91,8 +93,9 @@ def metrics(folder):
     return values_of((folder / METRICS_NAME).read_text())
 
 
-def empty(server):
-    server.member.clear()
+def empty(server, tmp_path):
+    server.kill()
+    shutil.rmtree(tmp_path / "etcd.etcd")
     server.start()
 
 
@@ -103,7 +106,7 @@ def test_an_emptied_cluster_pushes_nothing_out(flags, server, tmp_path, capfd):
         put(server, f"key=old{value}")
         save(server, folder, "--keep=2", *flags)
     old = list_archives(folder)
-    empty(server)
+    empty(server, tmp_path)
 
     printed = [save(server, folder, "--keep=2", *flags) for _ in range(3)]
     put(server, "key=new")
@@ -132,7 +135,7 @@ def test_the_service_saves_the_last_writes_and_makes_no_hasty_archive(server, st
     with pytest.raises(Exit, match=r"(?s)do not cover .*history 1 covers .*when it is stopped"):
         restore(folder, f"--at={moment}")
 
-    empty(server)
+    empty(server, tmp_path)
     wait_until(lambda: "The next archive is full: revision 2" in service.printed)
     service.signal(signal.SIGTERM)
 
@@ -223,13 +226,44 @@ def test_a_collector_can_read_the_metrics_and_nothing_else(server, tmp_path):
     assert folder.stat().st_mode & 0o077 == (tmp_path / "private").stat().st_mode & 0o077 == 0
 
 
-def test_v2_keys_cause_a_warning(server, tmp_path):
+def test_v2_keys_cause_a_warning(server, tmp_path, capfd):
     assert "v2" not in save(server, tmp_path / "file").replace(str(tmp_path), "")
     request = urllib.request.Request(f"http://{server.endpoint}/v2/keys/name", b"value=x", method="PUT")
     urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
 
     assert "has keys of the v2 API; no snapshot has them" in save(server, tmp_path / "file")
     assert "has keys of the v2 API; no snapshot has them" in save(server, tmp_path / "folder", "--keep=1")
+    server.kill()
+    run(["snapshot", "save", f"--data-dir={tmp_path}/etcd.etcd", str(tmp_path / "offline")])
+    assert "has keys of the v2 API; no snapshot has them" in capfd.readouterr().err
+
+
+def test_it_works_with_tls_and_a_password(tmp_path):
+    with EtcdServer(tls=True, root_password="secret") as server:
+        flags = ["--incremental", f"--cacert={server.ca}", "--user=root:secret"]
+        for value in "12":
+            put(server, f"key={value}")
+            save(server, tmp_path / "archives", *flags)
+    assert [archive.is_full for archive in list_archives(tmp_path / "archives")] == [True, False]
+    assert restore(tmp_path / "archives", "--revision=0") == {"key": "2"}
+
+
+def test_the_service_changes_to_a_member_that_answers(tmp_path):
+    folder = tmp_path / "archives"
+    with EtcdCluster() as cluster:
+        endpoints = ",".join(cluster.endpoints)
+        service = Archiver(endpoints, folder, ["--incremental", "--every=200ms"])
+        try:
+            wait_until(lambda: service.printed.count("saved") >= 2)
+            cluster.members[0].kill()
+            with RpcClient([cluster.leader().endpoint], command_timeout=PATIENCE_SECONDS) as client:
+                revision = client.kv.put(b"key", b"value").header.revision
+            wait_until(lambda: list_archives(folder)[-1].revision == revision)
+        finally:
+            service.signal(signal.SIGKILL)
+            service.wait()
+    assert sum(archive.is_full for archive in list_archives(folder)) == 1
+    assert restore(folder, "--revision=0") == {"key": "value"}
 
 
 def test_folders_of_the_release_are_read(released, capfd):

@@ -5,16 +5,18 @@ The file is the same as that of `etcdctl snapshot save`. What only the log has i
 
 from __future__ import annotations
 
-import hashlib
 import os
 from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.cli.etcdctl.backup.v2_keys import HOW_TO_SAVE
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.etcdutl.archive.folder import append_digest
 from etcdkit.cli.etcdutl.rescue_report import report_of
 from etcdkit.cli.etcdutl.session import print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.state.v2store.user_content import has_keys
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
 from etcdkit.storage.wal import files
 
@@ -27,12 +29,9 @@ def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> N
         with rescue(data_dir, target.with_name(target.name + ".rescue"), apply_uncertain=apply_uncertain) as rescued:
             print_error(report_of(rescued))
             rewrite_bolt(rescued.database, part, {})
-        with part.open("r+b") as file:
-            digest = hashlib.file_digest(file, "sha256").digest()
-            file.seek(0, os.SEEK_END)
-            file.write(digest)
-            file.flush()
-            os.fsync(file.fileno())
+            if has_keys(rescued.v2store):
+                print_error(f"Warning: this member has keys of the v2 API; {HOW_TO_SAVE}\n")
+        append_digest(part)
         part.rename(target)
         files.sync_directory(os.fspath(target.absolute().parent))
     except StorageError as error:
