@@ -33,6 +33,7 @@ def _run(words, output, file_bytes_max):
     for descriptor in (1, 2):
         os.dup2(output.fileno(), descriptor)
     limit_files(0, file_bytes_max)
+    os.write(1, b"\n")
     # Only the pauses are shorter than usual.
     follower.NOTE_SECONDS = follower.RECONNECT_SECONDS = 0.1
     follower.LOOK_SECONDS = saver.LOOK_SECONDS = 0.05
@@ -51,6 +52,7 @@ class Archiver:
         self.process = FORKS.Process(target=_run, args=([*words, str(folder)], writing, file_bytes_max), daemon=True)
         self.process.start()
         writing.close()
+        os.read(reading.fileno(), 1)  # It has set its limit, so a later one is not overwritten.
         self._printed = bytearray()
         self._reader = threading.Thread(target=self._read, args=(reading,), daemon=True)
         self._reader.start()
