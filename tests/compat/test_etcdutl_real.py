@@ -25,7 +25,7 @@ OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 
 # Of the later 3.5, and ours.
-NEWER_FLAGS: Final = b"apply-uncertain|bump-revision|from-wal-dir|mark-compacted|initial-memory-map-size"
+NEWER_FLAGS: Final = b"apply-uncertain|bump-revision|from-wal-dir|history|mark-compacted|initial-memory-map-size"
 
 M0: Final = "http://127.0.0.1:1"
 THREE: Final = f"m0={M0},m1=http://127.0.0.1:2,m2=http://127.0.0.1:3,m2=http://127.0.0.1:4"
