@@ -345,8 +345,10 @@ class Run:
         assert all(ends)
         for number, life in enumerate(self.lives, 1):
             saved = life.saved_revision
+            if not saved or all(key.lease for key in life.states[saved].values()):
+                continue  # After a compaction, the loss of such keys cannot be told from the end of their leases.
             heirs = [heir for end in ends if end.revision >= saved for heir in self.lives_with(end)]
-            assert not saved or any(heir.states.get(saved) == life.states[saved] for heir in heirs), (
+            assert any(heir.states.get(saved) == life.states[saved] for heir in heirs), (
                 f"the last good archive of life {number} is gone"
             )
 

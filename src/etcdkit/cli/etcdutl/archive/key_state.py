@@ -30,13 +30,14 @@ class KeyDigest(NamedTuple):
     create_revision: int
     mod_revision: int
     version: int
+    lease: int
     size_bytes: int
 
 
 def digest_key(kv: kv_pb2.KeyValue) -> KeyDigest:
     data = kv.SerializeToString()
     digest = int.from_bytes(blake2b(data, digest_size=FINGERPRINT_BYTES).digest(), "big")
-    return KeyDigest(digest, kv.create_revision, kv.mod_revision, kv.version, len(data))
+    return KeyDigest(digest, kv.create_revision, kv.mod_revision, kv.version, kv.lease, len(data))
 
 
 class KeyState:

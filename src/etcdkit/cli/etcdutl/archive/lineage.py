@@ -102,7 +102,9 @@ def _agrees(base: Archive, before: KeyState, full: Archive) -> bool:
     if after.revision == before.revision:
         return after.fingerprint == before.fingerprint
     # A compaction has removed the revision that could be compared. What is left of that time must still fit.
-    return _keys_fit(before, after) and not _was_bumped(full, before.revision) and _has_same_log(base, full)
+    if not _keys_fit(before, after) or _has_lost_all(before, after):
+        return False
+    return not _was_bumped(full, before.revision) and _has_same_log(base, full)
 
 
 def _keys_fit(before: KeyState, after: KeyState) -> bool:
@@ -116,6 +118,12 @@ def _keys_fit(before: KeyState, after: KeyState) -> bool:
         if old != new and (new.mod_revision <= before.revision or new.version <= old.version):
             return False
     return True
+
+
+def _has_lost_all(before: KeyState, after: KeyState) -> bool:
+    """Return whether no key is left, as if the cluster was emptied. That is normal if all keys had a lease."""
+    has_survivor = any(key.create_revision <= before.revision for key in after.keys.values())
+    return not has_survivor and any(not key.lease for key in before.keys.values())
 
 
 def _was_bumped(full: Archive, after: int) -> bool:

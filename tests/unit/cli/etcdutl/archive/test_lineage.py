@@ -32,21 +32,27 @@ def sizes(folder):
         pytest.param(True, 9, [A, B, delete(4, b"a"), C], {}, id="more changes"),
         pytest.param(True, 9, [A, B, C], {"index": 8, "member": b"2"}, id="moved without a loss"),
         pytest.param(True, 9, [A, put(5, b"b", b"2", created=3, version=2), C], {"compacted": 8}, id="compacted"),
-        pytest.param(True, 9, [C], {"compacted": 8}, id="all keys deleted"),
+        pytest.param(False, 9, [C], {"compacted": 8}, id="no key is left"),
         pytest.param(False, 0, [], {}, id="empty"),
         pytest.param(False, 3, [A, put(3, b"b", b"2")], {}, id="other value"),
         pytest.param(False, 9, [A, put(3, b"x", b"1"), C], {}, id="overtaken"),
         pytest.param(False, 9, [put(3, b"b", b"2"), C], {"compacted": 8}, id="compacted, other value"),
         pytest.param(False, 9, [put(5, b"x", b"2", created=3, version=2), C], {"compacted": 8}, id="other key"),
         pytest.param(False, 9, [A, (encode_revision(9, 0), b"")], {"compacted": 9}, id="bumped"),
-        pytest.param(False, 9, [C], {"compacted": 8, "index": 12}, id="new log"),
-        pytest.param(False, 9, [C], {"compacted": 8, "member": b"2"}, id="other members"),
+        pytest.param(False, 9, [A, C], {"compacted": 8, "index": 12}, id="new log"),
+        pytest.param(False, 9, [A, C], {"compacted": 8, "member": b"2"}, id="other members"),
     ],
 )
 def test_a_full_archive_is_compared_with_the_keys_before_it(is_same, revision, history, options, tmp_path) -> None:
     write_full(tmp_path, 1, 3, [A, B])
     write_full(tmp_path, 2, revision, history, **options)
     assert sizes(tmp_path) == ({1: 2} if is_same else {1: 1, 2: 1})
+
+
+def test_a_cluster_of_locks_keeps_its_history(tmp_path) -> None:
+    write_full(tmp_path, 1, 2, [put(2, b"lock", b"", lease=7)])
+    write_full(tmp_path, 2, 9, [put(9, b"lock", b"", lease=8)], compacted=8)
+    assert sizes(tmp_path) == {1: 2}
 
 
 def test_a_restored_cluster_has_a_history_of_its_own(tmp_path) -> None:
