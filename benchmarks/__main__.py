@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import datetime
 import os
 import signal
 import sys
@@ -59,8 +58,7 @@ def main(arguments: list[str]) -> int:
         return EXIT_INTERRUPTED
     show(run)
     if options.write:
-        today = datetime.datetime.now(datetime.UTC).date().isoformat()
-        report.write_document(DOCUMENT, report.document(run, about, today, is_large=options.only == LARGE))
+        report.write_document(DOCUMENT, report.document(run, about, is_large=options.only == LARGE))
         CHARTS.mkdir(exist_ok=True)
         for name, chart in pictures.draw(run).items():
             (CHARTS / name).write_text(chart)

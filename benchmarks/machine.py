@@ -19,7 +19,7 @@ def describe_machine(folder: Path) -> list[str]:
     return [
         f"machine: {cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, Linux {platform.release()}, "
         f"data on {file_system(folder)}",
-        f"ours: commit {commit()}, Python {platform.python_version()}, uvloop {version('uvloop')}, "
+        f"etcdkit: Python {platform.python_version()}, uvloop {version('uvloop')}, "
         f"lmdb {version('lmdb')}, protobuf {version('protobuf')}",
         f"etcd: {first_line([str(Contender.ETCD.executable), '--version']).removeprefix('etcd Version: ')}",
         f"load: {first_line([find_h2load(), '--version'])}, and our own client",
@@ -48,12 +48,6 @@ def read_cpu_ticks() -> tuple[int, int]:
     """Return the ticks of all cores so far: those that the host of a virtual machine gave to others, and all."""
     ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
     return ticks[-1], sum(ticks)
-
-
-def commit() -> str:
-    name = first_line(["git", "rev-parse", "--short", "HEAD"])
-    changed = first_line(["git", "status", "--porcelain", "--untracked-files=no", "--", "src"])
-    return f"{name} with changes" if changed else name
 
 
 def version(package: str) -> str:

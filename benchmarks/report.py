@@ -18,6 +18,8 @@ END_LARGE: Final = END.replace("ARGS=--write", 'ARGS="--only large --write"')
 # Above this value the client uses all of its core, and limits the result.
 CLIENT_BUSY_MAX: Final = 0.95
 STOLEN_MAX: Final = 0.01
+# A row is marked if the largest round of one side is more than a fifth above its smallest.
+SPREAD_MAX: Final = 1.2
 NOTHING: Final = "-"
 
 HEADINGS: Final = ("what", "ours", "etcd", "unit", "ours/etcd", "target", "", "CPU us ours", "CPU us etcd", "anon MiB")
@@ -31,7 +33,7 @@ def table(run: Run) -> list[list[str]]:
     if any(result.samples[Contender.DEBIAN] for result in run.results):
         cells[0] += [f"etcd {Contender.DEBIAN.value}", "ours/best"]
         for line, result in zip(cells[1:], run.results, strict=True):
-            line += [_figure(result.median(Contender.DEBIAN)), _figure(result.ratio_to_best)]
+            line += [_median_and_range(result, Contender.DEBIAN), _figure(result.ratio_to_best)]
     return cells
 
 
@@ -40,10 +42,10 @@ def _cells(result: Result) -> list[str]:
     sign = ("ours " if row.target_is_ours else "") + ("<=" if row.lower_is_better else ">=")
     return [
         row.title,
-        _figure(result.median(Contender.OURS)),
-        _figure(result.median(Contender.ETCD)),
+        _median_and_range(result, Contender.OURS),
+        _median_and_range(result, Contender.ETCD),
         row.unit,
-        NOTHING if result.ratio is None else f"{result.ratio:.2f}",
+        _figure(result.ratio),
         NOTHING if row.target is None else f"{sign} {row.target}",
         _mark(result),
         _cpu(result.median_cpu_us(Contender.OURS)),
@@ -55,12 +57,28 @@ def _cells(result: Result) -> list[str]:
 def _mark(result: Result) -> str:
     if result.failure is not None:
         return "FAILED"
-    return {True: "ok", False: "MISSED", None: ""}[result.reached]
+    verdict = {True: "ok", False: "MISSED", None: ""}[result.reached]
+    if not any(_is_noisy(result, one) for one in (Contender.OURS, Contender.ETCD)):
+        return verdict
+    return f"{verdict}, noisy" if verdict else "noisy"
+
+
+def _is_noisy(result: Result, contender: Contender) -> bool:
+    values = [sample.value for sample in result.samples[contender]]
+    return bool(values) and max(values) > SPREAD_MAX * min(values)
+
+
+def _median_and_range(result: Result, contender: Contender) -> str:
+    values = [sample.value for sample in result.samples[contender]]
+    median = _figure(result.median(contender))
+    return f"{median} ({_figure(min(values))} to {_figure(max(values))})" if len(values) > 1 else median
 
 
 def _figure(value: float | None) -> str:
     if value is None:
         return NOTHING
+    if value < 0.005:
+        return "<0.01"
     return f"{value:,.0f}" if value >= 100 else f"{value:.2f}"
 
 
@@ -123,27 +141,14 @@ def _capacity_note(run: Run, at: int) -> str:
     return f"{text}, {factor:.1f} times the faster server's{verdict}"
 
 
-def rounds_table(run: Run) -> list[list[str]]:
-    """Return the result of every round, which shows how stable the medians are."""
-    lines = [["what", "", "rounds"]]
-    for result in run.results:
-        for contender in Contender:
-            figures = "  ".join(_figure(sample.value) for sample in result.samples[contender])
-            if figures:
-                lines.append([result.row.title, contender.value, figures])
-    return lines
-
-
-def document(run: Run, about: list[str], date: str, *, is_large: bool = False) -> str:
+def document(run: Run, about: list[str], *, is_large: bool = False) -> str:
     """Return a generated part of docs/benchmarks.md: that of the large store, or that of everything else."""
     parts = [
         BEGIN_LARGE if is_large else BEGIN,
-        f"Measured on {date}; medians of {run.rounds} interleaved rounds.",
+        f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.",
         "\n".join(f"- {line}" for line in about),
         markdown(table(run)),
         "\n".join(f"- {line}" for line in notes(run)),
-        "Every round:",
-        markdown(rounds_table(run)),
         END_LARGE if is_large else END,
     ]
     return "\n\n".join(part for part in parts if part)

@@ -45,6 +45,20 @@ def test_a_missed_target_is_marked() -> None:
     assert lines[2].split()[6:8] == ["1.0", "ok"]
 
 
+@pytest.mark.parametrize(
+    ("ours", "theirs", "shown", "mark"),
+    [
+        ([200, 240, 210], [100, 100, 100], "210 (200 to 240)", "ok"),
+        ([200, 241, 210], [100, 100, 100], "210 (200 to 241)", "ok, noisy"),
+        ([100, 100, 100], [100, 130, 100], "100 (100 to 100)", "MISSED, noisy"),
+    ],
+)
+def test_a_row_shows_its_range_and_is_marked_if_that_is_wide(ours, theirs, shown, mark) -> None:
+    _, cells = report.table(Run(rounds=3, results=[result(QUICKER, ours, theirs)]))
+
+    assert (cells[1], cells[6]) == (shown, mark)
+
+
 def test_a_target_may_be_for_ours_alone() -> None:
     share = Row(name="share", title="share", unit="share", target=0.85, target_is_ours=True)
 
@@ -81,7 +95,7 @@ def test_only_the_written_part_of_the_document_changes(tmp_path: Path) -> None:
     path.write_text(f"before\n{report.BEGIN}\nold\n{report.END}\nafter\n")
     run = Run(rounds=1, results=[result(QUICKER, [200.0], [100.0])])
 
-    report.write_document(path, report.document(run, ["machine: one"], "2030-01-02"))
+    report.write_document(path, report.document(run, ["machine: one"]))
 
     text = path.read_text()
     assert text.startswith("before\n") and text.endswith("\nafter\n")
