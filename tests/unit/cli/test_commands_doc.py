@@ -1,19 +1,81 @@
-"""docs/commands.md: every command is compared with the real one, or the page tells why not."""
+"""docs/commands.md is current, and every command is compared with the real one, or a list here tells why not."""
 
 from __future__ import annotations
 
+import shlex
+
+import pytest
+
+from etcdkit.cli.etcdctl import table as ctl
+from etcdkit.cli.etcdctl.flags import FlagError, FlagSet
+from etcdkit.cli.etcdctl.tree import UnknownCommand, find
+from etcdkit.cli.etcdutl import table as utl
+from tests.compat import (
+    test_etcdctl_auth_real,
+    test_etcdctl_cluster_real,
+    test_etcdctl_lock_real,
+    test_etcdctl_real,
+    test_etcdutl_real,
+)
 from tests.generators import load_generator
 
 GENERATOR = load_generator("generate_commands_doc")
+CTL_TESTS = (test_etcdctl_real, test_etcdctl_auth_real, test_etcdctl_cluster_real, test_etcdctl_lock_real)
+
+# Commands without a table of lines.
+ELSEWHERE = {
+    "etcdctl check perf": "test_check_real.py",
+    "etcdctl check datascale": "test_check_real.py",
+    "etcdctl completion": "new in etcd 3.6, compared by `make newer`",
+    "etcdctl downgrade validate": "new in etcd 3.6, compared by `make newer`",
+    "etcdctl downgrade enable": "new in etcd 3.6, compared by `make newer`",
+    "etcdctl downgrade cancel": "new in etcd 3.6, compared by `make newer`",
+    "etcdctl dashboard": "etcd has none",
+    "etcdctl make-mirror": "test_mirror_real.py",
+    "etcdctl snapshot restore": "compared together with `etcdutl`",
+    "etcdutl backup": "test_etcdutl_directories_real.py",
+    "etcdutl check v2store": "newer than 3.5.1",
+    "etcdutl completion": "new in etcd 3.6",
+    "etcdutl export-data-dir": "ours alone",
+    "etcdutl hashkv": "new in etcd 3.6, compared by `make newer`",
+    "etcdutl migrate": "new in etcd 3.6, compared by `make newer`",
+    "etcdutl snapshot diff": "ours alone",
+    "etcdutl snapshot get": "ours alone",
+    "etcdutl snapshot ls": "ours alone",
+    "etcdutl snapshot save": "ours alone",
+    "etcdutl snapshot verify": "ours alone",
+}
 
 
 def test_the_page_is_current() -> None:
     assert GENERATOR.PAGE.read_text() == GENERATOR.page_text()
 
 
-def test_every_command_is_compared_or_explained() -> None:
-    missing = set()
-    for program in GENERATOR.PROGRAMS:
-        compared = {name for name, _ in program.count_lines()}
-        missing |= {f"{program.name} {name}" for name, _ in GENERATOR._walk(program.root) if name not in compared}
-    assert missing <= set(GENERATOR.ELSEWHERE)
+@pytest.mark.parametrize(("table", "tests"), [(ctl, CTL_TESTS), (utl, [test_etcdutl_real])], ids=["etcdctl", "etcdutl"])
+def test_every_command_is_compared_or_explained(table, tests) -> None:
+    compared = {command_of(table, line) for module in tests for line in find_lines(module)}
+    missing = {f"{table.ROOT.name} {name}" for name, _ in GENERATOR.walk(table.ROOT) if name not in compared}
+    assert missing <= set(ELSEWHERE)
+
+
+def command_of(table, line):
+    """Return the full name of the line's command; None if the line is refused."""
+    try:
+        found = find(table.ROOT, table.ROOT_FLAGS, shlex.split(line))
+        FlagSet(table.flags_of(found.path)).parse(found.words)
+    except (UnknownCommand, FlagError, ValueError):
+        return None
+    return " ".join(command.name for command in found.path[1:])
+
+
+def find_lines(module):
+    """Yield the command lines of a test's tables: texts, or named tuples with a `text`, alone or first in a tuple."""
+    for name, value in vars(module).items():
+        if name.isupper() and isinstance(value, list):
+            yield from map(text_of, value)
+
+
+def text_of(item):
+    if isinstance(item, str):
+        return item
+    return item.text if hasattr(item, "text") else text_of(item[0])

@@ -204,12 +204,12 @@ DOWNGRADE: Final = Command(
         Command(
             "validate",
             "<TARGET_VERSION>",
-            "Tells whether that is possible",
+            "Checks whether a downgrade is possible",
             module="downgrade",
             function="run_validate",
         ),
-        Command("enable", "<TARGET_VERSION>", "Allows it", module="downgrade", function="run_enable"),
-        Command("cancel", "", "Ends what was allowed", module="downgrade", function="run_cancel"),
+        Command("enable", "<TARGET_VERSION>", "Enables a downgrade", module="downgrade", function="run_enable"),
+        Command("cancel", "", "Cancels a downgrade", module="downgrade", function="run_cancel"),
     ),
 )
 
