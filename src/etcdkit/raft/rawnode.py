@@ -1,6 +1,6 @@
 """The interface of a raft node: method calls in, Ready out. It has no threads and no locks, and it never blocks.
 
-    config = Config(id=1, election_tick=10, heartbeat_tick=1, storage=MemoryStorage(), rng=random.Random(7))
+    config = RaftConfig(id=1, election_tick=10, heartbeat_tick=1, storage=MemoryStorage(), rng=random.Random(7))
     node = RawNode(config)
     ...
     while node.has_ready():

@@ -1,6 +1,6 @@
 """HTTP/1.1 client on a blocking socket: one request per connection. No event loop, since a tool must start fast.
 
-    answer = exchange(parse_url("http://10.0.0.2:2379"), Message("GET", "/health"), limits=..., tls=...)
+    answer = exchange(parse_url("http://10.0.0.2:2379"), HttpMessage("GET", "/health"), limits=..., tls=...)
 
 The standard library reads the response: etcdctl must work without the libraries of a server. Deadlines hold even if the
 server sends slowly. Error texts are those of Go's net/http, since etcdctl prints them.

@@ -4,7 +4,7 @@
     --pre-vote   --pre-vote=false                a boolean takes its value after `=` only
     --                                           ends the flags, as does the first argument that is not a flag
 
-The result, ParsedFlags, only stores the given values; `precedence` makes a Config of it.
+The result, ParsedServerFlags, only stores the given values; `precedence` makes a Config of it.
 """
 
 from __future__ import annotations
