@@ -51,45 +51,49 @@ validation:
 
 # Reached from other pages alone.
 not_in_nav: |
-  /decisions/0*.md
   /repository/**
 
 nav:
   - Start:
       - index.md
-  - Client:
+      - getting-started.md
+      - secure-cluster.md
+      - limits.md
+      - compatibility.md
+      - benchmarks.md
+  - Program:
       - python.md
       - clients.md
-      - Eight programs: repository/examples/README.md
-  - Testing:
       - testing.md
+      - embedding.md
+      - v2-api.md
+      - Examples: repository/examples/README.md
   - Operate:
+      - cluster.md
+      - discovery.md
       - systemd.md
+      - security.md
       - tls.md
+      - authentication.md
       - backup.md
       - monitoring.md
       - dashboard.md
-      - from-go.md
-      - three-in-the-morning.md
-      - recovery.md
-      - discovery.md
       - proxies.md
-      - Units, alerts, dashboard: repository/contrib/README.md
+      - troubleshooting.md
+      - recovery.md
+      - upgrading.md
+      - Units, alerts, container: repository/contrib/README.md
   - Reference:
       - flags.md
       - metrics.md
       - commands.md
-      - etcdctl.md
-      - etcdctl-api2.md
-      - etcdutl.md
+      - cli.md
+      - data-directory.md
       - Python: reference/python.md
+      - Changelog: repository/CHANGELOG.md
   - Inside:
       - architecture.md
-      - glossary.md
+      - design.md
       - simulator.md
-      - benchmarks.md
-      - security.md
       - dependencies.md
-      - decisions/index.md
       - Contributing: repository/CONTRIBUTING.md
-      - Changelog: repository/CHANGELOG.md

@@ -3,7 +3,7 @@
     transport/http2/_nghttp2.pyx   by Cython, always: the binding to libnghttp2
     [tool.etcdkit.compiled]        by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
-ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/decisions/0004-mypyc.md.
+ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/design.md.
 """
 
 import os

@@ -10,27 +10,30 @@ from typing import Final
 from tests.reference import REPOSITORY
 
 RUN: Final = {"sh", "console", "python"}
-SHOWN: Final = {"text", "ini", "yaml", "promql"}
+SHOWN: Final = {"text", "ini", "json", "yaml", "promql"}
 
 # Which test runs the blocks of a language in a page, or in one of its chapters.
 ELSEWHERE: Final = {
-    "console README.md: Start in 60 seconds": "e2e/test_readme.py",
-    "console README.md: A cluster": "e2e/test_readme.py",
-    "console docs/from-go.md": "e2e/test_operate_pages.py",
+    "console docs/getting-started.md": "e2e/test_readme.py",
+    "console docs/cluster.md": "e2e/test_readme.py",
+    "console docs/authentication.md": "e2e/test_operate_pages.py",
+    "console docs/compatibility.md": "e2e/test_operate_pages.py",
     "console docs/monitoring.md": "e2e/test_operate_pages.py",
-    "console docs/three-in-the-morning.md": "e2e/test_operate_pages.py",
+    "console docs/secure-cluster.md": "e2e/test_operate_pages.py",
     "console docs/tls.md": "e2e/test_operate_pages.py",
+    "console docs/troubleshooting.md": "e2e/test_operate_pages.py",
     "python docs/python.md": "compat/test_python_client.py",
     "python docs/testing.md": "e2e/test_testing.py",
     "sh docs/discovery.md": "compat/test_discovery_service_real.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.
 NOT_RUN: Final = {
-    "$ git clone <this repository>": "compiles for minutes, as `make dev` does before all tests",
+    "make run ": "compiles for minutes, as `make dev` does before all tests",
     "pip install . ": "compiles for minutes, as `make dev` does before all tests",
+    "pip install '.[server]'": "the same",
+    "pip install 'etcdkit[server] @ git+": "the same, and its address is an example",
     'pip install "$(ls dist/': "needs the wheels of `make wheels`, which take minutes; `make wheel-test` installs them",
     "python3 -m venv /opt/etcdkit": "needs such a wheel, too",
-    "make wheels wheel-test ": "takes minutes for each version of Python",
     "systemctl daemon-reload": "needs systemd; tests/clients/test_service.py starts what the unit starts",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
     "$ etcdctl check perf": "loads a cluster for a minute; tests/compat/test_check_real.py interrupts it",

@@ -67,9 +67,8 @@ tail -f /dev/null | python -m tests.name_server '{
   "infra1.example.org A": ["10.0.0.1"]}' >names & disown
 until grep ready names; do sleep 0.1; done
 """,
-    "docs/etcdctl.md": "other_member; etcdctl put /app/name value\n",
-    "docs/etcdctl-api2.md": "other_member; stop\n",
-    "docs/etcdutl.md": "other_member; stop\n",
+    "docs/cli.md": "other_member; etcdctl put /config/name value\n",
+    "docs/v2-api.md": "other_member; stop\n",
     # The member to be removed must not lead: a proposal during an election may be lost.
     "docs/recovery.md": """
 etcdctl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 move-leader 3ebc01aec68d6d70 || true
@@ -83,7 +82,7 @@ UNTIL: Final = {
     "etcd grpc-proxy": "etcdctl --endpoints 127.0.0.1:23790 get key",
     "etcd --proxy": "curl -f 127.0.0.1:23790/v2/keys",
     " watch key": "etcdctl put key value; grep value seen",
-    " make-mirror": "etcdctl --endpoints $OTHER get /app/name | grep value",
+    " make-mirror": "etcdctl --endpoints $OTHER get /config/name | grep value",
     " dashboard": "grep secret seen",
     " --every=": "etcdctl put key value; [ $(grep -c saved seen) -gt 1 ]",
 }

@@ -1,4 +1,4 @@
-"""The README's dialogues, typed literally, with the real etcdctl and with ours."""
+"""The dialogues of the first pages, typed literally, with the real etcdctl and with ours."""
 
 from __future__ import annotations
 
@@ -11,22 +11,20 @@ from tests.e2e.console import read_dialogue, type_commands
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
 
-README = REPOSITORY / "README.md"
 DEFAULT_ENDPOINT = "127.0.0.1:2379"
 ENDS_WITH_A_DURATION = re.compile(r"took = .*$", re.MULTILINE)
 
 
-def _blocks(heading: str) -> list[str]:
-    """Return what is typed and printed in the README's chapter of that name."""
-    chapter = README.read_text().split(f"\n## {heading}\n", 1)[1].split("\n## ", 1)[0]
-    return re.findall(r"```console\n(.*?)```", chapter, re.DOTALL)
+def _blocks(page: str) -> list[str]:
+    """Return what is typed and printed on the page."""
+    return re.findall(r"```console\n(.*?)```", (REPOSITORY / page).read_text(), re.DOTALL)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("curl")
 def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    _, block = _blocks("Start in 60 seconds")  # the first one is `make run`
+    (block,) = _blocks("docs/getting-started.md")
     dialogue = read_dialogue(block)
     assert dialogue
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
@@ -49,15 +47,15 @@ def _blur(output: str) -> str:
     return ENDS_WITH_A_DURATION.sub("took = ...", output).rstrip("\n")
 
 
-# A network of its own, so that the README's ports are free, and processes that end with their first.
+# A network of its own, so that the pages' ports are free, and processes that end with their first.
 ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "-c")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
-def test_the_cluster_chapter_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    dialogue = [turn for block in _blocks("A cluster") for turn in read_dialogue(block)]
+def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None:
+    dialogue = [turn for block in _blocks("docs/cluster.md") for turn in read_dialogue(block)]
     assert dialogue
     programs = tmp_path / "bin"
     programs.mkdir()

@@ -24,6 +24,11 @@ def test_every_link_leads_to_a_file() -> None:
     assert not lost
 
 
+def test_the_readme_links_every_page() -> None:
+    linked = {target for _, target, _ in LINK.findall((REPOSITORY / "README.md").read_text())}
+    assert {f"docs/{page.name}" for page in (REPOSITORY / "docs").glob("*.md")} <= linked
+
+
 def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
     """test_other_pages.py types each block for a terminal or for Python that is not in one of the two lists."""
     blocks = list(read_blocks())
@@ -43,8 +48,8 @@ def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
     [
         ("README.md", "docs/flags.md", "docs/flags.md", "flags.md"),
         ("docs/tls.md", "../README.md", "README.md", "index.md"),
-        ("docs/decisions/0001-http2.md", "../../setup.py", "setup.py", "repository/setup.py.md"),
-        ("README.md", "docs/decisions/", "docs/decisions", "decisions/index.md"),
+        ("docs/design.md", "../setup.py", "setup.py", "repository/setup.py.md"),
+        ("README.md", "examples/", "examples", "repository/examples/index.md"),
         ("README.md", "docs/dashboard/key.png", "docs/dashboard/key.png", "dashboard/key.png"),
     ],
 )

@@ -67,7 +67,7 @@ def test_nothing_is_left_for_later() -> None:
         if UNFINISHED.search(line)
     ]
 
-    assert not found, "an open question is a file in docs/decisions"
+    assert not found, "an open question is an issue, and a decision belongs in docs/design.md"
 
 
 def tracked_files() -> list[Path]:

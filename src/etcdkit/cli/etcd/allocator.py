@@ -2,7 +2,7 @@
 
 By default freed memory above 128 KiB returns to the kernel at once, and each large response pays for new pages: a tenth
 of the time of a range of 1,000 keys. And protobuf calls `malloc_trim` after every 10,000 messages, which visits each
-free block of the heap: up to 60 ms after a large load (docs/decisions/0013-pauses.md).
+free block of the heap: up to 60 ms after a large load (docs/design.md).
 
 The settings apply to the whole process, so the command makes them, not the library, which other programs may embed.
 """

@@ -166,7 +166,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("pre-vote", "bool", "true", CLUSTERING, WORKS, "Ask before an election whether it could be won."),
     ServerFlag("auto-compaction-retention", "string", "0", CLUSTERING, WORKS, "How much history to keep: a duration or a number of revisions (0: all)."),
     ServerFlag("auto-compaction-mode", "string", "periodic", CLUSTERING, WORKS, "Meaning of the retention: 'periodic' is a duration, hours when no unit is given; 'revision' counts revisions."),
-    ServerFlag("enable-v2", "bool", "true", CLUSTERING, WORKS, "Serve the v2 API.", note="On by default, as up to 3.3; [consequences](decisions/0008-v2-api-on.md)."),
+    ServerFlag("enable-v2", "bool", "true", CLUSTERING, WORKS, "Serve the v2 API.", note="On by default, as up to 3.3; [consequences](v2-api.md)."),
     ServerFlag("v2-deprecation", "select", "not-yet", CLUSTERING, WORKS, "How far the v2 store is given up.", choices=("gone", "not-yet", "write-only", "write-only-drop-data", "write-only-skip-check"), note="From `write-only` on, the v2 API is off and `--enable-v2` is refused. So is a start with keys of the v2 API, except with `write-only-skip-check`."),
     # --- Security
     ServerFlag("cert-file", "string", "", SECURITY, WORKS, "Certificate shown to clients.", key=NO_KEY),
