@@ -102,3 +102,13 @@ def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Cl
     assert etcdctl(f"{endpoints} put a 1", tmp_path).stdout == "OK\n"
     assert "larger than max (6 vs. 5)" in etcdctl(f"{endpoints} --max-request-bytes=5 put a 2", tmp_path).stderr
     assert etcd.get("a").text == "1"
+
+
+@pytest.mark.slow
+def test_a_folder_as_the_target_of_a_snapshot(etcd_server: EtcdServer, tmp_path: Path) -> None:
+    (tmp_path / "backups").mkdir()
+
+    done = etcdctl(f"--endpoints={etcd_server.endpoint} snapshot save backups", tmp_path)
+
+    assert done.stderr.endswith("Error: could not rename backups.part to backups (is a directory)\n")
+    assert (done.returncode, [path.name for path in tmp_path.iterdir()]) == (5, ["backups"])

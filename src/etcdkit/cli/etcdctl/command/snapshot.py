@@ -36,7 +36,11 @@ def run_save(session: Session) -> None:
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
     download(session, endpoints[0], part)
-    os.rename(part, path)
+    try:
+        os.rename(part, path)
+    except OSError as error:
+        os.unlink(part)
+        raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({(error.strerror or '').lower()})") from None
     _sync_directory(os.path.dirname(path) or ".")
     log_step(session, "saved", 100, {"path": path})
     print(f"Snapshot saved at {path}")
