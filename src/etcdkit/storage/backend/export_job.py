@@ -18,7 +18,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-import etcdkit
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.jobs import Host, JobError
 
@@ -108,7 +107,7 @@ class ExportJob:
 
     def _start_child(self, now: float) -> None:
         # The child must import the same sources, wherever the embedding program found them.
-        sources = os.fspath(Path(etcdkit.__file__).resolve().parent.parent)
+        sources = os.fspath(Path(__file__).resolve().parents[3])
         path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
         # -P: no module of the working directory may replace one of ours, or of Python's.
         command = [sys.executable, "-P", "-m", "etcdkit.storage.bolt.export"]
