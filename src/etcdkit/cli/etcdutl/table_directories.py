@@ -20,7 +20,7 @@ DIRECTORY_COMMANDS: Final = (
             WAL_DIR,
             CommandFlag("backup-dir", STRING, "", "data directory to make"),
             CommandFlag("backup-wal-dir", STRING, "", "folder of the new log, when not in --backup-dir"),
-            CommandFlag("with-v3", BOOL, "true", "copy the keys of the v3 API, too"),
+            CommandFlag("with-v3", BOOL, "true", "copy the keys of the v3 API, too; if false, the member may run"),
         ),
         module="backup",
         required=("data-dir", "backup-dir"),
