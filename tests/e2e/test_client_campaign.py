@@ -42,8 +42,7 @@ TTL: Final = 3
 SLOTS: Final = 2
 # Between two rounds of a worker: it bounds the load.
 REST_SECONDS: Final = 0.1
-# A leader of etcd 3.5.1 that was paused for longer revokes leases that its successor has renewed.
-OLD_PAUSE_SECONDS: Final = 1.5
+KILL, PAUSE, CUT = range(3)
 
 
 def number(found):
@@ -234,15 +233,19 @@ def find_leader(cluster, client):
     return next((member for member in cluster.members if member.name == name), cluster.members[0])
 
 
-def trouble(cluster, member, kind, *, is_old):
+def choose_member(cluster, client, rng, *, spares_leader):
+    leader = find_leader(cluster, client)
+    if not spares_leader and rng.random() < 0.5:
+        return leader
+    return rng.choice([member for member in cluster.members if member is not leader])
+
+
+def trouble(cluster, member, kind):
     """Let one member fail until a client that knows only this one has lost its lease."""
     harm, repair = [(member.kill, member.start), (member.pause, member.resume), (member.cut, member.heal)][kind]
     with Client(member.endpoint, ca=cluster.target.ca, timeout=PATIENCE_SECONDS) as client, client.lease(TTL) as lease:
         harm()
-        if is_old and harm == member.pause:
-            lease.lost.wait(OLD_PAUSE_SECONDS)
-        else:
-            assert lease.lost.wait(PATIENCE_SECONDS)
+        assert lease.lost.wait(PATIENCE_SECONDS)
         repair()
 
 
@@ -286,8 +289,10 @@ def test_promises_hold_while_members_fail(setting):
         start_workers(clients, cluster, shared)
         try:
             for round_number in range(ROUNDS):
-                member = find_leader(cluster, judge) if rng.random() < 0.5 else rng.choice(cluster.members)
-                trouble(cluster, member, round_number % 3, is_old=program == "real")
+                kind = (KILL, PAUSE, CUT)[round_number % 3]
+                # A leader of Go's etcd that wakes from a pause may revoke leases that its successor has just renewed.
+                spares_leader = kind == PAUSE and program != "ours"
+                trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind)
                 clients.wait_progress()
         finally:
             clients.stop()
