@@ -14,8 +14,6 @@
 cd "$(dirname "$0")/.."
 folder=.clients/debian
 raft=go.etcd.io/raft/v3@v3.7.0
-wanted="etcd34 prometheus vipmanager postgresql chromium node etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 raft-scenarios"
-[ "${1:-}" = quick ] && wanted=etcd34
 
 has() {
   case $1 in
@@ -67,10 +65,21 @@ unpack() {
   done
 }
 
-for what in $wanted; do
-  if has "$what" || { get "$what" >&2; has "$what"; }; then
-    echo "$what"
-  else
-    echo "$what cannot be had here: its tests are skipped" >&2
-  fi
-done
+provide() {
+  for what in "$@"; do
+    if has "$what" || { get "$what" >&2; has "$what"; }; then
+      echo "$what"
+    else
+      echo "$what cannot be had here: its tests are skipped" >&2
+    fi
+  done
+}
+
+if [ "${1:-}" = quick ]; then
+  provide etcd34
+else
+  # Go compiles while apt waits for the network and the disk.
+  provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 raft-scenarios &
+  provide etcd34 prometheus vipmanager postgresql chromium node
+  wait
+fi
