@@ -21,11 +21,8 @@ from typing import Final
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 PROJECT: Final = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
 EXIT_NONE_NEWER: Final = 3
-# The variable is set here, because tests start members with an empty environment.
-START_COVERAGE: Final = (
-    f"import os, coverage; os.environ['COVERAGE_PROCESS_START'] = {str(REPOSITORY / 'pyproject.toml')!r}; "
-    f"os.environ['COVERAGE_FILE'] = {str(REPOSITORY / 'build/coverage/data')!r}; coverage.process_startup()"
-)
+RECORDER: Final = str(REPOSITORY / "tools" / "record_coverage.py")
+START_COVERAGE: Final = f"import pathlib; exec(pathlib.Path({RECORDER!r}).read_text(), {{'__file__': {RECORDER!r}}})"
 
 
 def lowest_versions() -> list[str]:
