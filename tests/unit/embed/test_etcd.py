@@ -22,6 +22,7 @@ from etcdkit.embed.etcd import Etcd, serve
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse, RangeRequest, RangeResponse, WatchCreateRequest
+from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.channel import Channel
 from tests.patience import PATIENCE_SECONDS
@@ -289,6 +290,8 @@ def test_what_a_failed_sync_did_not_make_durable_is_told_to_nobody(
             watch = await channel.stream(b"/etcdserverpb.Watch/Watch")
             await watch.write(create)
             assert rpc_pb2.WatchResponse.FromString(await watch.read() or b"").created
+            # After a slow sync during the start, the put would go to the disk thread, and not be applied early.
+            etcd.server.raft_loop._writes._sync_here = InlineSync()
             with monkeypatch.context() as broken:
                 broken.setattr(os, "fdatasync", fail)
                 with pytest.raises(EtcdError) as caught:
