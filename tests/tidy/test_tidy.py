@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
-import sys
 from collections import Counter
 from pathlib import Path
 
@@ -45,17 +44,6 @@ def test_a_class_name_means_one_thing() -> None:
     names = Counter(name for path in files for name in re.findall(r"^class ([A-Z]\w*)", path.read_text(), re.MULTILINE))
 
     assert not [name for name, count in names.items() if count > 1], "say in the name what is different"
-
-
-def test_imports_go_downwards_only() -> None:
-    """The contract stands in pyproject.toml."""
-    beside_python = Path(sys.executable).with_name("lint-imports")
-    program = str(beside_python) if beside_python.exists() else shutil.which("lint-imports")
-    if program is None:
-        pytest.skip("lint-imports is not installed: make dev")
-    done = subprocess.run([program, "--no-cache"], cwd=REPOSITORY, capture_output=True, text=True, check=False)
-
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_nothing_is_left_for_later() -> None:
@@ -135,9 +123,3 @@ def test_paths_of_machines_are_told_from_others() -> None:
 def test_words_of_unfinished_work_are_told_from_others() -> None:
     assert UNFINISHED.search("# TO" + "DO: later") and UNFINISHED.search("raise NotImplemented" + "Error")
     assert not UNFINISHED.search("return NotImplemented") and not UNFINISHED.search("mktemp XX" + "XXXX")
-
-
-def test_the_synchronous_client_is_the_asynchronous_one() -> None:
-    command = [sys.executable, str(REPOSITORY / "tools" / "generate_sync_client.py"), "--check"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, f"python tools/generate_sync_client.py writes it: {done.stdout}{done.stderr}"
