@@ -217,7 +217,8 @@ def test_permissions(tmp_path: Path) -> None:
 
 def test_who_asks_for_a_leader_is_told_that_there_is_none(tmp_path: Path) -> None:
     async def scenario() -> None:
-        async with running_server(tmp_path, elect=False) as (_, api):
+        async with running_server(tmp_path, elect=False) as (server, api):
+            await until(lambda: not server.replay.is_running)
             request = RangeRequest(key=b"a", serializable=True)
             asking, content = FakeCall(metadata={b"hasleader": b"true"}), FakeCall()
             begin(api, asking, request)
