@@ -15,6 +15,6 @@ if [ "$wanted" != "$(cat $tools/wanted 2>/dev/null)" ]; then
   echo "$wanted" >$tools/wanted
 fi
 
-# Ruff, which lays out the signatures, is looked for on the PATH.
-PATH="$PWD/$tools/bin:$PATH" NO_MKDOCS_2_WARNING=1 mkdocs build --quiet --strict "$@"
+# Ruff, which lays out the signatures, is looked for on the PATH. With --quiet, --strict would miss all warnings.
+PATH="$PWD/$tools/bin:$PATH" NO_MKDOCS_2_WARNING=1 mkdocs build --strict "$@"
 echo "built: build/site/index.html"
