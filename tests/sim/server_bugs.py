@@ -314,10 +314,10 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
     ),
     "leases expire while the leader replays its log": Bug(
-        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None
+        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None, first=100
     ),
     "a snapshot is exported during the replay": Bug(
-        patch=Patch(SnapshotSender, "send", export_during_replay), world=None
+        patch=Patch(SnapshotSender, "send", export_during_replay), world=None, first=68
     ),
     "a snapshot has the index of the end of its export": Bug(
         patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping

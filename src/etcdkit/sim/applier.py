@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.consensus.interfaces import EntryApplier
-from etcdkit.server.consensus.loop import APPLY_SECONDS_PER_TURN
 from etcdkit.sim.agreement import SharedHistory, V2Tree
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.state.apply.applier import Result
@@ -18,8 +18,8 @@ from etcdkit.state.v2store.store import KEYS_NAMESPACE
 ENTRY_SECONDS: Final = 0.001
 # The virtual time of one slice of applying, about as in production.
 SLICE_SECONDS: Final = 0.004
-# A slice of a slow replay takes at most this, so that the member still sends its heartbeats in time.
-SLOW_SLICE_SECONDS_MAX: Final = 0.08
+# A slice of a slow replay: longer, so that a run needs fewer events.
+SLOW_SLICE_SECONDS: Final = 0.03
 
 
 class ReportingApplier:
@@ -35,21 +35,25 @@ class ReportingApplier:
         self._backend = backend
         self.spent_seconds = 0.0
         self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
-        self._slow_until_index = 0
-        self._slow_slice_seconds = 0.0
+        self._is_early: Callable[[int], bool] = lambda index: False  # for the entry at this index
         # Entries that a single member applied before its WAL was synced: a power cut may still undo them.
         self._unsynced: list[tuple[Entry, int, Result | None, V2Tree | None]] = []
 
-    def slow_down(self, entries: range, seconds: float) -> None:
-        """Let these entries take a turn each, and about `seconds` in all."""
-        if entries and seconds:
-            self._slow_until_index = entries[-1]
-            self._slow_slice_seconds = min(seconds / len(entries), SLOW_SLICE_SECONDS_MAX)
+    def slow_down(self, entries: range, seconds: float, clock: Callable[[], float]) -> None:
+        """Let these entries take `seconds` from now on, as a log of many thousands does."""
+        began = clock()
+
+        def is_early(index: int) -> bool:
+            return index in entries and clock() < began + seconds * (index - entries.start + 1) / len(entries)
+
+        self._is_early = is_early
 
     def apply_entry(self, entry: Entry) -> tuple[int, Result | None] | None:
-        is_slow = entry.index <= self._slow_until_index
-        self.spent_seconds += ENTRY_SECONDS + is_slow * APPLY_SECONDS_PER_TURN
-        self.slice_seconds = self._slow_slice_seconds if is_slow else SLICE_SECONDS
+        if self._is_early(entry.index):
+            self.slice_seconds = SLOW_SLICE_SECONDS
+            return None
+        self.spent_seconds += ENTRY_SECONDS
+        self.slice_seconds = SLICE_SECONDS
         outcome = self._applier.apply_entry(entry)
         if outcome is None:
             return None

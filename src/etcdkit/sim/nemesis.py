@@ -107,6 +107,9 @@ class Nemesis:
 
     def _crash(self) -> None:
         cluster, rng = self._cluster, self._rng
+        if cluster.settings.replay_seconds and rng.random() < 0.4:
+            self._begin_outage()
+            return
         if rng.random() < 0.15:
             victims = list(cluster.running())
         else:
@@ -115,6 +118,20 @@ class Nemesis:
         for victim in victims:
             cluster.crash(victim.member_id, power=power)
             cluster.schedule.call_later(self._later(rng.choice((0.05, 1.0))), cluster.start, victim.member_id)
+
+    def _begin_outage(self) -> None:
+        """One member fails, and later all. Then one may lead during its replay, while the first is far behind."""
+        victim = self._victim()
+        if victim is not None:
+            self._cluster.crash(victim.member_id, power=False)
+            self._cluster.schedule.call_later(1.0 + self._later(1.0), self._restart_all)
+
+    def _restart_all(self) -> None:
+        cluster = self._cluster
+        if not self._is_stopped:
+            for member in sorted(cluster.disks):
+                cluster.crash(member, power=True)
+                cluster.schedule.call_later(self._later(0.1), cluster.start, member)
 
     def _stop_member(self) -> None:
         victim = self._victim()

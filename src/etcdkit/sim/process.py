@@ -106,9 +106,11 @@ class SimulatedProcess:
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
         )
-        if settings.replay_seconds:
+        if settings.replay_seconds and recovered.hard_state.term > 1:  # a new cluster has nothing to replay
             log = range(recovered.snapshot.index + 1, self.server.raft.last_index + 1)
-            self.server.applier.slow_down(log, settings.replay_seconds * self._rng.choice((0.0, 0.5, 1.0)))
+            self.server.applier.slow_down(
+                log, settings.replay_seconds * self._rng.choice((0.0, 0.3, 1.0)), self.loop.time
+            )
         if context.faults.forgets_index:
             self.server.state.applier._consistent_index = recovered.snapshot.index
 
