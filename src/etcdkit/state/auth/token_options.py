@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from etcdkit.base.duration import DurationError, parse_nanoseconds
 from etcdkit.base.log import log_error, log_warn
+from etcdkit.base.pem import normalize_pem
 from etcdkit.state.auth.jwt_tokens import JwtTokens
 from etcdkit.state.auth.tokens import NoTokens, SimpleTokens, Tokens
 
@@ -115,8 +116,8 @@ def _load_keys(method: str, private: bytes, public: bytes) -> tuple[Any, Any]:
     if not (private or public):
         raise TokenOptionsError("auth: missing key data")
     is_elliptic = method.startswith("ES")
-    signing_key = _load_private(private, is_elliptic=is_elliptic) if private else None
-    verifying_key = _load_public(public, is_elliptic=is_elliptic) if public else None
+    signing_key = _load_private(normalize_pem(private), is_elliptic=is_elliptic) if private else None
+    verifying_key = _load_public(normalize_pem(public), is_elliptic=is_elliptic) if public else None
     if signing_key is None:
         return None, verifying_key
     if verifying_key is not None and signing_key.public_key() != verifying_key:

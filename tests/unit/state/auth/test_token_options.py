@@ -127,3 +127,12 @@ def test_a_key_of_another_curve_is_refused_at_the_start_or_signs(tmp_path):
         assert f"the key {private} cannot sign with ES256" in str(error)
     else:
         assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
+
+
+def test_key_files_as_an_editor_saved_them(tmp_path):
+    paths = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
+    for path in paths:
+        path.write_bytes(path.read_text().replace("\n", "\r\n\r\n").encode("utf-16"))
+    tokens = make(f"jwt,sign-method=ES256,priv-key={paths[0]},pub-key={paths[1]}")
+
+    assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
