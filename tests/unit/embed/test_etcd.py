@@ -8,9 +8,11 @@ import gc
 import logging
 import os
 import socket
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -18,6 +20,7 @@ import pytest
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import silent_logger
+from etcdkit.embed import open_server
 from etcdkit.embed.etcd import Etcd, serve
 from etcdkit.embed.settings.config import Config
 from etcdkit.pb import rpc_pb2
@@ -278,6 +281,8 @@ def test_what_a_failed_sync_did_not_make_durable_is_told_to_nobody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A member alone has applied it by then: not even a revision of it may leave."""
+    # After a slow sync the member would use its disk thread, and apply nothing before the sync.
+    monkeypatch.setattr(open_server, "time", SimpleNamespace(perf_counter=lambda: 0.0, time_ns=time.time_ns))
     create = rpc_pb2.WatchRequest(create_request=WatchCreateRequest(key=b"a")).SerializeToString()
     everything = RangeRequest(key=b"\0", range_end=b"\0", serializable=True, count_only=True).SerializeToString()
 
