@@ -1,8 +1,13 @@
 """A start without the member's --wal-dir is refused, and leaves nothing that would mislead a later one."""
 
+import pytest
+
+from etcdkit.base.invariant import StorageError
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
+from tests.unit.event_loop import run
+from tests.unit.server.member_on_disk import open_member
 
 
 def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
@@ -18,3 +23,15 @@ def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
 
         member.restart(flags=flags)
         assert cluster.ctl("get", "k").split() == ["k", "v"]
+
+
+def test_no_log_is_left_if_the_store_cannot_be_opened(tmp_path):
+    async def scenario():
+        async with open_member(tmp_path / "data", wal_dir=str(tmp_path / "wal")):
+            with pytest.raises(StorageError, match="in use by another process"):
+                async with open_member(tmp_path / "data"):
+                    pass
+
+    run(scenario())
+
+    assert not (tmp_path / "data/member/wal").exists()

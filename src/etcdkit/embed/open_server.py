@@ -104,14 +104,14 @@ def open_files(
     """
     recovered = recover(folders, identity, unsafe_no_fsync=config.unsafe_no_fsync)
     with ExitStack() as opened:  # closed again if the start fails here
+        if recovered.is_new:
+            opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
         opened.callback(recovered.wal.close)
         check_v2_content(recovered, config.v2_deprecation, log)
         had_store = has_store(folders.member)
         backend = open_backend(config, folders, recovered, log, wake)
         if not had_store:
             opened.callback(shutil.rmtree, folders.member / "store", ignore_errors=True)
-        if recovered.is_new:
-            opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
         opened.callback(backend.close)
         if not had_store:
             check_log_versions(recovered, backend)
