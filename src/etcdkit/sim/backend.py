@@ -195,6 +195,10 @@ class VirtualBackend:
     def overhead_bytes(self) -> int:
         return 0
 
+    @property
+    def is_map_waiting(self) -> bool:
+        return False
+
     def size_in_use_bytes(self) -> int:
         return 0
 

@@ -40,6 +40,7 @@ TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
 SNAPSHOTS_AT_ONCE_MAX: Final = 4
 # Each keeps an LMDB read transaction open, and there are only store_version.READERS_MAX in all.
 HASHES_AT_ONCE_MAX: Final = 4
+MAP_POLL_SECONDS: Final = 0.02
 
 
 class Maintenance:
@@ -100,6 +101,7 @@ class Maintenance:
     async def hash(self) -> tuple[int, int]:
         """Return the CRC32C of the whole store, and its revision."""
         async with self._hash_slots:
+            await self._let_map_grow()
             started = self._loop.time()
             revision = self._store.current_revision
             job = self._start_hash()
@@ -111,6 +113,11 @@ class Maintenance:
         self._metrics.hash_duration_seconds.observe(self._loop.time() - started)
         return job.crc, revision
 
+    async def _let_map_grow(self) -> None:
+        """Wait while the store's map must grow: hashes that overlap would prevent that until it is full."""
+        while self._backend.is_map_waiting:
+            await asyncio.sleep(MAP_POLL_SECONDS)
+
     def _start_hash(self) -> HashJob:
         try:
             return self._backend.start_hash()
@@ -120,6 +127,7 @@ class Maintenance:
     async def hash_kv(self, revision: int) -> KvHash:
         """Return the hash of the key history up to `revision`; 0 means the current one. Raise EtcdError."""
         async with self._hash_slots:
+            await self._let_map_grow()
             started = self._loop.time()
             with closing(self._store.hash_steps(revision)) as steps:
                 while True:

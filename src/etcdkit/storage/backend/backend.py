@@ -11,6 +11,7 @@ Rules
   * One commit is in flight at a time. Reads merge three layers: live buffer, frozen buffer, LMDB. The read transaction
     is renewed before the frozen buffer is dropped. The records of a large deletion wait beside the buffers, in
     `AppendedRecords`.
+  * The map cannot grow under a view. While it waits, callers delay new views; before it is full, apply pauses.
   * Only open, flush, hash and close block. poll() advances the commit and the background jobs.
   * Any failure poisons the backend, also a failure of the member (`fail`): every later write, read or poll raises
     StorageError, and nothing more is committed. The member stops; a restart finds the last commit and replays the WAL.
@@ -116,6 +117,7 @@ class Backend:
         self._is_commit_asked = False
         # WAL not synced yet: the raft loop applied an entry before the WAL holds it durably, so no commit may begin.
         self.is_wal_unsynced = False
+        self.is_map_waiting = False  # It must grow, and waits for the open views to end.
         self._dirty_since: float | None = None
         self._next_reader_check = 0.0
         self._error: StorageError | None = None
@@ -306,6 +308,8 @@ class Backend:
                     self._reap()
             elif self._is_commit_due(now):
                 self._maybe_freeze()
+            if self.is_map_waiting and self._commit is None and self._jobs.holder is None:
+                self._grow_map()
             if self._appended.has_garbage:
                 self._appended.free_some()
             if self._jobs:
@@ -322,7 +326,9 @@ class Backend:
         self._is_commit_asked = True
 
     def is_congested(self) -> bool:
-        """Return whether apply must pause, because the disk is too slow."""
+        """Return whether apply must pause, because the disk is too slow, or the map is about to be full."""
+        if self.is_map_waiting and not self._version.has_room(self.size_bytes()):
+            return True
         return self._bytes >= CONGESTED_BYTES and (self._commit is not None or self._jobs.holder is not None)
 
     def is_disk_busy(self) -> bool:
@@ -556,7 +562,8 @@ class Backend:
     def _grow_map(self) -> None:
         """Make the map larger if the next commits may need it. No commit is in flight."""
         size = self._version.find_larger_map(self._file_bytes + self._bytes)
-        if size is not None:
+        self.is_map_waiting = size is not None and self._version.pins > 0
+        if size is not None and not self.is_map_waiting:
             self._reader.close()
             try:
                 self._version.resize_map(size)

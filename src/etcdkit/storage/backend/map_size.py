@@ -38,6 +38,11 @@ def is_nearly_full(file_bytes: int, map_bytes: int) -> bool:
     return file_bytes + file_bytes // 2 + ROOM_BYTES_MIN > map_bytes
 
 
+def has_room(file_bytes: int, map_bytes: int) -> bool:
+    """Return whether the map takes the next commits. A map that was made smaller has only ROOM_BYTES_MIN at first."""
+    return file_bytes + ROOM_BYTES_MIN // 2 <= map_bytes
+
+
 def fits(size: int) -> bool:
     """Return whether this process could map `size` more bytes."""
     try:

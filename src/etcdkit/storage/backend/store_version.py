@@ -28,7 +28,14 @@ import lmdb
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
-from etcdkit.storage.backend.map_size import MAP_BYTES, NO_ADDRESSES_HINT, choose_map_bytes, fits, is_nearly_full
+from etcdkit.storage.backend.map_size import (
+    MAP_BYTES,
+    NO_ADDRESSES_HINT,
+    choose_map_bytes,
+    fits,
+    has_room,
+    is_nearly_full,
+)
 from etcdkit.storage.backend.page_check import check_pages
 from etcdkit.storage.backend.wholeness import check_whole
 from etcdkit.storage.rescue_command import rescue_hint
@@ -90,12 +97,16 @@ class StoreVersion:
             raise StorageError(f"cannot open the store {path}: {error}") from error
 
     def find_larger_map(self, file_bytes: int) -> int | None:
-        """Return the size to which the map should grow for such a file; None if it need not, or cannot now."""
-        if self.pins or not is_nearly_full(file_bytes, self._map_bytes):
+        """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
+        if not is_nearly_full(file_bytes, self._map_bytes):
             return None
         size = choose_map_bytes(file_bytes, 0)
         # If LMDB cannot make the new map, it has lost the old one too.
         return size if size > self._map_bytes and fits(size) else None
+
+    def has_room(self, file_bytes: int) -> bool:
+        """Return whether the map takes the next commits without growing."""
+        return has_room(file_bytes, self._map_bytes)
 
     def resize_map(self, size: int) -> None:
         """Replace the map. No transaction may be open."""

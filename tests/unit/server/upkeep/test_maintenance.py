@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import os
 import resource
@@ -16,6 +17,7 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.upkeep.maintenance import Maintenance
+from etcdkit.storage.backend import map_size
 from etcdkit.storage.backend.export_job import ExportJob
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import MemberOnDisk, open_member
@@ -110,5 +112,31 @@ def test_the_status_shows_an_alarm_of_an_unknown_type(tmp_path: Path) -> None:
             member.backend.end_batch()
 
             assert list(maintenance.status().errors) == ["memberID:8 alarm:NOSPACE ", "memberID:7 alarm:99 "]
+
+    run(scenario())
+
+
+def test_new_hashes_wait_until_the_map_has_grown(tmp_path, monkeypatch):
+    monkeypatch.setattr(map_size, "ROOM_BYTES_MIN", 1 << 20)
+
+    async def scenario():
+        async with open_member(tmp_path, quota_backend_bytes=1 << 20) as member:
+            await member.elect()
+            backend, maintenance = member.backend, member.upkeep.maintenance
+            first = backend.version.env.info()["map_size"]
+            view = backend.open_view()  # as of an earlier hash
+            member.store.put(b"k", bytes(first // 2))
+            backend.end_batch()
+            backend.flush()
+            hashes = [asyncio.ensure_future(call) for call in (maintenance.hash(), maintenance.hash_kv(0))]
+            for _ in range(100):
+                await asyncio.sleep(0)
+            assert backend.version.pins == 1 and not any(task.done() for task in hashes)
+
+            view.close()
+            member.raft_loop.schedule()
+            await asyncio.gather(*hashes)
+
+            assert backend.version.env.info()["map_size"] > first
 
     run(scenario())

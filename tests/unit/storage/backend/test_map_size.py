@@ -83,3 +83,22 @@ def test_the_map_grows_with_the_file_but_not_under_a_view(tmp_path, monkeypatch)
         assert [stored for _, stored in backend.scan(KEY, b"", None)] == [value] * 99
     finally:
         backend.close()
+
+
+def test_apply_pauses_before_the_map_is_full_under_a_view(tmp_path, monkeypatch):
+    monkeypatch.setattr(map_size, "ROOM_BYTES_MIN", MIB)
+    backend = Backend.open(tmp_path, map_size=0)
+    try:
+        view = backend.open_view()
+        revision = 0
+        while not backend.is_congested():
+            revision += 1
+            backend.put(KEY, encode_revision(revision, 0), bytes(100_000))
+            backend.end_entry(revision, 1)
+            backend.flush()
+        view.close()
+        backend.poll(0.0)
+
+        assert revision > 10 and not backend.is_congested() and not backend.is_map_waiting
+    finally:
+        backend.close()
