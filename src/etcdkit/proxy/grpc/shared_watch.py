@@ -113,6 +113,7 @@ class SharedWatch:
         self._owner = owner
         self._reached = 0  # The newest revision that a member has reported.
         self.is_live = False  # It sends current events, or will in a moment; otherwise it still replays history.
+        self.has_ended = False
         self._was_answered = False  # By the current member.
         self._stream: ClientStream | None = None  # While the watch exists at a member.
         self._questions: list[asyncio.Future[rpc.ResponseHeader | None]] = []  # Pending calls of `ask_progress`.
@@ -137,6 +138,8 @@ class SharedWatch:
 
     async def ask_progress(self) -> rpc.ResponseHeader | None:
         """Return a header with the revision up to which all events were passed on; None if the watch ends before."""
+        if self.has_ended:
+            return None
         question: asyncio.Future[rpc.ResponseHeader | None] = asyncio.get_running_loop().create_future()
         self._questions.append(question)
         if self._stream is not None:

@@ -171,6 +171,29 @@ class WatchStream:
             self._is_progress_due = False
             self._proxy.tell_progress(self)
 
+    def send_progress(self, header: rpc.ResponseHeader, answers: dict[SharedWatch, int]) -> None:
+        """Report progress, given the revision that the member has named for each shared watch.
+
+        Clients resume after the reported revision, so it must not be below an event that they have, or below their
+        start. Events may have overtaken an answer. If no revision fits all watches, each gets a response of its own.
+        """
+        revisions: dict[int, int] = {}  # By watch id.
+        lowest_allowed = 0
+        running = [(watch, watch.shared) for watch in self._watches.values() if watch.shared is not None]
+        for watch, shared in running:
+            passed = max(shared.seen or 0, watch.position)
+            lowest_allowed = max(lowest_allowed, passed)
+            if watch.start_revision - 1 <= shared.header().revision:  # Otherwise it starts in the future.
+                revisions[watch.id] = max(answers[shared], passed)
+        common = min(revisions.values(), default=header.revision)
+        if len(revisions) == len(running) and common >= lowest_allowed:
+            revisions = {NO_WATCH: common}
+        for watch_id, revision in revisions.items():
+            response = rpc.WatchResponse(header=header, watch_id=watch_id)
+            response.header.revision = revision
+            message = response.SerializeToString()
+            self.send([message], len(message))
+
     @property
     def shared(self) -> list[SharedWatch]:
         """The shared watches from which the client gets events, or will once the member has created them."""
@@ -265,6 +288,7 @@ class WatchProxy:
                 return
 
     def ended(self, watch: SharedWatch) -> None:
+        watch.has_ended = True
         watch.answer_progress(None)
         group = self._shared.get(watch.terms.name, {})
         task = group.pop(watch, None)
@@ -289,10 +313,8 @@ class WatchProxy:
             found = [each for each in headers if each is not None]
             # Meanwhile a watch may have been created, paused, or merged: the answers say nothing of it.
             if len(found) == len(headers) and set(stream.shared) <= set(asked) and not stream.defers_progress():
-                header = min(found, key=lambda each: each.revision)
-                message = rpc.WatchResponse(header=header, watch_id=NO_WATCH).SerializeToString()
                 if not stream.call.closed:
-                    stream.send([message], len(message))
+                    stream.send_progress(found[0], {each: found[at].revision for at, each in enumerate(asked)})
                 return
 
     async def _join_if_permitted(self, watch: ProxiedWatch) -> None:

@@ -367,3 +367,69 @@ def test_a_watch_gets_no_periodic_progress_from_before_its_start():
         assert [each.header.revision for each in await later.read()] == [9]
 
     play(scenario)
+
+
+def test_progress_is_not_below_an_event_that_overtook_it():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        stream = await confirmed(member)
+        await client.read()
+        client.ask_progress()
+        await until(lambda: len(stream.received) == 2)
+        stream.send(progress_at(5))
+        stream.send(events(6))
+        responses = await client.read(2)
+        assert [(each.watch_id, each.header.revision) for each in responses] in ([(0, 6), (-1, 6)], [(-1, 5), (0, 6)])
+
+    play(scenario)
+
+
+def test_watches_without_a_common_revision_each_get_their_own_progress():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        fast = await confirmed(member)
+        client.create(prev_kv=True)
+        slow = await confirmed(member, 1)
+        await client.read(2)
+        client.ask_progress()
+        await until(lambda: len(fast.received) == len(slow.received) == 2)
+        fast.send(progress_at(6))
+        fast.send(events(7))
+        await client.read()
+        slow.send(progress_at(6))
+        assert [(each.watch_id, each.header.revision) for each in await client.read()] == [(0, 7), (1, 6)]
+
+    play(scenario)
+
+
+def test_a_watch_gets_no_requested_progress_from_before_its_start():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        stream = await confirmed(member)
+        await client.read()
+        client.create(start=9)
+        await client.read()
+        for asked, (revision, expected) in enumerate([(6, (0, 6)), (8, (-1, 8))], 2):
+            client.ask_progress()
+            await until(lambda asked=asked: len(stream.received) == asked)
+            stream.send(progress_at(revision))
+            assert [(each.watch_id, each.header.revision) for each in await client.read()] == [expected]
+
+    play(scenario)
+
+
+def test_progress_is_answered_if_a_watch_ends_in_the_turn_after_the_request():
+    async def scenario(member, proxy):
+        client = Client(proxy)
+        client.create()
+        await confirmed(member)
+        await client.read()
+        client.ask_progress()
+        await asyncio.sleep(0)
+        client.cancel(0)
+        assert [each.watch_id for each in await client.read(2)] == [0, -1]
+
+    play(scenario)
