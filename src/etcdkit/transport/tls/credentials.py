@@ -58,7 +58,7 @@ class Credentials:
         """`alpn` are the protocols that the server side offers."""
         self.settings = settings
         self._alpn = list(alpn)
-        self.revoked = RevocationList(settings.crl_file) if settings.crl_file else None
+        self.revoked = RevocationList(settings.crl_file, log) if settings.crl_file else None
         served = (settings.cert_file, settings.key_file)
         shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
         authorities = settings.trusted_ca_file

@@ -6,10 +6,12 @@ The file is checked for changes at each handshake. If it cannot be read, every c
 
 from __future__ import annotations
 
+import logging
 import os
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.pem import normalize_pem
+from etcdkit.base.log import log_warn
+from etcdkit.base.pem import read_blocks
 from etcdkit.transport.tls.chains import SentCertificate
 from etcdkit.transport.tls.connection import TlsRefused
 
@@ -18,6 +20,7 @@ if TYPE_CHECKING:
 
 # A list with a million entries has about 40 MB.
 CRL_BYTES_MAX: Final = 64 * 1024 * 1024
+_PEM_BEGIN: Final = b"-----BEGIN X509 CRL-----"
 
 FileState = tuple[int, int, int, int]
 
@@ -35,8 +38,9 @@ class Revoked(TlsRefused):
 class RevocationList:
     """The file of `--client-crl-file` or `--peer-crl-file`."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, log: logging.Logger | None = None) -> None:
         self._path = path
+        self._log = log
         self._state: FileState | None = None
         self._serials: frozenset[int] = frozenset()
         self._issuer: Name | None = None
@@ -66,7 +70,7 @@ class RevocationList:
         try:
             state = file_state(self._path)
             if state != self._state:
-                found = _read(self._path)
+                found = _read(self._path, self._log)
                 self._serials, self._issuer = frozenset(entry.serial_number for entry in found), found.issuer
                 self._state = state
         except OSError as error:
@@ -75,7 +79,7 @@ class RevocationList:
             raise Revoked(f"{self._path}: {error}") from None
 
 
-def _read(path: str) -> CertificateRevocationList:
+def _read(path: str, log: logging.Logger | None) -> CertificateRevocationList:
     # Imported here because the library is large and most members have no such list.
     from cryptography import x509
 
@@ -83,8 +87,11 @@ def _read(path: str) -> CertificateRevocationList:
         content = file.read(CRL_BYTES_MAX + 1)
     if len(content) > CRL_BYTES_MAX:
         raise ValueError(f"larger than {CRL_BYTES_MAX} bytes")
-    pem = normalize_pem(content)
+    # A damaged block is not skipped: it may be the list that revokes.
+    lists = [block or b"" for block in read_blocks(content) if block is None or block.startswith(_PEM_BEGIN)]
+    if len(lists) > 1 and lists[0] and log is not None:
+        log_warn(log, "the CRL file has several lists; only the first one is used", path=path)
     try:
-        return x509.load_pem_x509_crl(pem) if pem else x509.load_der_x509_crl(content)
+        return x509.load_pem_x509_crl(lists[0]) if lists else x509.load_der_x509_crl(content)
     except ValueError:
         raise ValueError("not a complete certificate revocation list in PEM or DER") from None

@@ -35,7 +35,9 @@ class TlsSettings:
 
     @property
     def allowed_cns(self) -> tuple[str, ...]:
-        return _split(self.allowed_cn)
+        # A comma before a space is punctuation, as in "Acme, Inc.": then the whole text is a name, too.
+        whole = (self.allowed_cn,) if isinstance(self.allowed_cn, str) and ", " in self.allowed_cn else ()
+        return _split(self.allowed_cn) + whole
 
     @property
     def allowed_hostnames(self) -> tuple[str, ...]:

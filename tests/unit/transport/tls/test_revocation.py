@@ -8,6 +8,7 @@ import pytest
 
 from etcdkit.transport.tls.revocation import RevocationList, Revoked
 from tests.certificates import Authority
+from tests.unit.transport.tls.secure import kept_log
 
 
 @pytest.mark.parametrize("der", [False, True], ids=["pem", "der"])
@@ -45,3 +46,29 @@ def test_a_list_that_cannot_be_read_lets_nobody_in(tmp_path: Path) -> None:
     path.write_text("nonsense")
     with pytest.raises(Revoked, match=f"^{path}: not a complete certificate revocation list"):
         revoked.check([1])
+
+
+def test_a_damaged_list_is_not_skipped_for_the_next_one(tmp_path):
+    authority = Authority(tmp_path, "ca")
+    bad = authority.issue("bad")
+    path = authority.revoke(tmp_path / "crl", [bad])
+    path.write_bytes(path.read_bytes()[:100] + b"\n" + authority.revoke(tmp_path / "other", []).read_bytes())
+
+    with pytest.raises(Revoked, match="not a complete certificate revocation list"):
+        RevocationList(str(path)).check([bad.serial])
+
+
+def test_lists_after_the_first_are_reported_once(tmp_path):
+    authority = Authority(tmp_path, "ca")
+    path = authority.revoke(tmp_path / "crl", [])
+    one = path.read_bytes()
+    path.write_bytes(authority.cert.read_bytes() + one)
+    with kept_log() as (log, messages):
+        revoked = RevocationList(str(path), log)
+        revoked.check([1])
+        assert not messages
+
+        path.write_bytes(one + one)
+        revoked.check([1])
+        revoked.check([1])
+    assert messages == ["the CRL file has several lists; only the first one is used"]
