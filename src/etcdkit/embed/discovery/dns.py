@@ -169,12 +169,11 @@ class Dns:
         for candidate in _names_to_try(resolver, name):
             try:
                 return await resolver.resolve(candidate, "SRV", lifetime=self._seconds_max)
-            except dns.exception.Timeout:
-                raise  # the same servers would be asked for the other names
             except dns.exception.DNSException as error:
                 errors.append(error)
         # A server's failure says more than the names that do not exist.
-        raise next((each for each in errors if isinstance(each, dns.resolver.NoNameservers)), errors[0])
+        failures = (dns.resolver.NoNameservers, dns.exception.Timeout)
+        raise next((each for each in errors if isinstance(each, failures)), errors[0])
 
     async def find_address(self, host: str, port: int) -> Address:
         """Return the address of a host name, IPv4 if it has both kinds. Raise LookupFailed."""

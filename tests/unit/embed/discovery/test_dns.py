@@ -9,11 +9,12 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import dns.asyncresolver
+import dns.exception
 import dns.name
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Dns, find_cluster_in_dns
+from etcdkit.embed.discovery.dns import Dns, LookupFailed, find_cluster_in_dns
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from tests.name_server import NameServer
@@ -154,5 +155,25 @@ def test_the_search_list(options: str, name: str, asked: list[str]) -> None:
             (target,) = await Dns(resolver).find_targets(name)
         assert target.host == f"m1.{DOMAIN}"
         assert list(dict.fromkeys(server.asked)) == [f"_s._tcp.etcd{suffix} SRV" for suffix in asked]
+
+    asyncio.run(run())
+
+
+def test_the_search_goes_on_after_a_domain_that_gets_no_answer():
+    async def run():
+        async with resolving({"_s._tcp.etcd.test SRV": srv(1)}) as (resolver, _):
+            resolver.read_resolv_conf(io.StringIO("nameserver 127.0.0.1\nsearch silent.test\noptions ndots:5\n"))
+            resolve = resolver.resolve
+
+            async def resolve_unless_silent(name, *arguments, **options):
+                if name.endswith(".silent.test."):
+                    raise dns.exception.Timeout
+                return await resolve(name, *arguments, **options)
+
+            resolver.resolve = resolve_unless_silent
+            (target,) = await Dns(resolver).find_targets("_s._tcp.etcd.test")
+            assert target.host == f"m1.{DOMAIN}"
+            with pytest.raises(LookupFailed, match="timed out"):
+                await Dns(resolver).find_targets("_other._tcp.etcd.test")
 
     asyncio.run(run())
