@@ -155,4 +155,4 @@ def _check_auth_token(text: str) -> None:
     try:
         make_tokens(text, ttl_seconds=0, clock=lambda: 0.0, log=silent_logger())
     except TokenOptionsError as error:
-        raise StartError(str(error)) from None
+        raise StartError(f"{error} ({error.detail})" if error.detail else str(error)) from None

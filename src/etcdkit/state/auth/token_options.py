@@ -32,7 +32,11 @@ NO_PEM: Final = "Invalid Key: Key must be a PEM encoded PKCS1 or PKCS8 key"
 
 
 class TokenOptionsError(Exception):
-    """--auth-token is invalid; `str()` is the reason."""
+    """--auth-token is invalid; `str()` is the reason. `detail` names the files, where etcd's text does not."""
+
+    def __init__(self, text: str, detail: str = "") -> None:
+        super().__init__(text)
+        self.detail = detail
 
 
 def make_tokens(
@@ -77,13 +81,18 @@ def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: l
             raise TokenOptionsError("auth: invalid auth signature method")
     except (DurationError, OSError, TokenOptionsError) as error:
         log_error(log, "problem loading JWT options", error=str(error))
-        raise TokenOptionsError(INVALID_OPTIONS) from None
+        detail = f"open {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else ""
+        raise TokenOptionsError(INVALID_OPTIONS, detail) from None
     unknown = sorted(options.keys() - KNOWN_OPTIONS)
     if unknown:
         log_warn(log, "unknown JWT options", keys=unknown)
     if method in UNSUPPORTED_METHODS:
         raise TokenOptionsError(f"unsupported signing method: {UNSUPPORTED_METHODS[method]}")
-    signing_key, verifying_key = _load_keys(method, private, public)
+    try:
+        signing_key, verifying_key = _load_keys(method, private, public)
+    except TokenOptionsError as error:
+        paths = [options[name] for name in ("priv-key", "pub-key") if name in options]
+        raise TokenOptionsError(str(error), ", ".join(paths)) from error
     tokens = JwtTokens(
         algorithm=method,
         signing_key=signing_key,
@@ -116,8 +125,9 @@ def _load_keys(method: str, private: bytes, public: bytes) -> tuple[Any, Any]:
     if not (private or public):
         raise TokenOptionsError("auth: missing key data")
     is_elliptic = method.startswith("ES")
-    signing_key = _load_private(normalize_pem(private), is_elliptic=is_elliptic) if private else None
-    verifying_key = _load_public(normalize_pem(public), is_elliptic=is_elliptic) if public else None
+    # The library also finds a block that does not begin a line, such as one in quotes.
+    signing_key = _load_private(normalize_pem(private) or private, is_elliptic=is_elliptic) if private else None
+    verifying_key = _load_public(normalize_pem(public) or public, is_elliptic=is_elliptic) if public else None
     if signing_key is None:
         return None, verifying_key
     if verifying_key is not None and signing_key.public_key() != verifying_key:

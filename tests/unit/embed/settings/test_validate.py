@@ -52,3 +52,13 @@ def test_the_v2_api_cannot_be_both_asked_for_and_given_up(stage: str) -> None:
     check(f"--v2-deprecation={stage}", "--enable-v2=false")
     with pytest.raises(StartError, match=f"^--enable-v2 and --v2-deprecation={stage} are mutually exclusive$"):
         check(f"--v2-deprecation={stage}", "--enable-v2")
+
+
+def test_an_error_about_a_jwt_key_names_the_file(tmp_path):
+    path = tmp_path / "key"
+    config = Config(auth_token=f"jwt,sign-method=RS256,priv-key={path}")
+    with pytest.raises(StartError, match=rf"invalid auth options \(open {path}: no such file or directory\)"):
+        check_start(config)
+    path.write_text("junk")
+    with pytest.raises(StartError, match=rf"PKCS8 key \({path}\)"):
+        check_start(config)

@@ -136,3 +136,12 @@ def test_key_files_as_an_editor_saved_them(tmp_path):
     tokens = make(f"jwt,sign-method=ES256,priv-key={paths[0]},pub-key={paths[1]}")
 
     assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
+
+
+def test_key_files_in_quotes(tmp_path):
+    paths = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
+    for path in paths:
+        path.write_text(f'"{path.read_text().strip()}"')
+    tokens = make(f"jwt,sign-method=ES256,priv-key={paths[0]},pub-key={paths[1]}")
+
+    assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
