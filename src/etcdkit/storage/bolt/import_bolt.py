@@ -20,6 +20,7 @@ import lmdb
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.long_keys import stored_item
+from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
@@ -111,7 +112,8 @@ def build_version(store: StoreFolder, path: Path, *, on_progress: Callable[[int]
                 version.close()
         except lmdb.Error as error:
             store.remove(folder)
-            raise StorageError(f"cannot take over {path}: {error}") from error
+            hint = f": {NO_ADDRESSES_HINT}" if isinstance(error, lmdb.MapFullError) else ""
+            raise StorageError(f"cannot take over {path}: {error}{hint}") from error
         except BaseException:
             store.remove(folder)
             raise
@@ -131,6 +133,9 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
                 if bytes_waiting >= COMMIT_BYTES:
                     bytes_waiting = 0
                     txn.commit()
+                    # With few addresses, the map is smaller than was asked for.
+                    if size := version.find_larger_map((version.path / "data.mdb").stat().st_size):
+                        version.resize_map(size)
                     txn = version.env.begin(write=True)
                     if on_progress is not None:
                         on_progress(items_done)

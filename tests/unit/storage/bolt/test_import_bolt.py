@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend import Backend, map_size
 from etcdkit.storage.bolt.import_bolt import import_bolt, open_or_import, read_consistent_index
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.writer import BoltWriter
@@ -105,3 +105,17 @@ def test_an_import_replaces_a_store(tmp_path: Path) -> None:
     assert store_origin(tmp_path / "store") == "snapshot"
     backend.close()
     assert [path.name for path in (tmp_path / "store").iterdir() if path.is_dir()] == ["00000002"]
+
+
+def test_the_map_grows_during_an_import_with_few_addresses(tmp_path, monkeypatch):
+    monkeypatch.setattr(map_size, "ROOM_BYTES_MIN", 4 << 20)
+    monkeypatch.setattr(map_size, "fits", lambda size: size <= 11 << 20)
+    monkeypatch.setattr("etcdkit.storage.bolt.import_bolt.COMMIT_BYTES", 1)
+    records = [(encode_revision(main, 0), bytes(100_000)) for main in range(2, 62)]
+    write_bolt(tmp_path / "snap" / "db", {b"key": records})
+
+    backend = open_or_import(tmp_path)
+    try:
+        assert backend.scan(buckets.KEY, b"", None) == records
+    finally:
+        backend.close()
