@@ -29,7 +29,7 @@ from etcdkit.cli.etcdutl.archive.folder import (
     pending_mark,
 )
 from etcdkit.cli.etcdutl.archive.history import History
-from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, format_index, read_histories
+from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, SAME, Verdict, append_archive, format_index, read_histories
 
 # Archives contain all keys and the password hashes of all users.
 FILE_MODE: Final = 0o600
@@ -81,15 +81,13 @@ class BackupFolder:
             return read_histories(self.path)
 
     def publish(
-        self, part: Path, base: int | None, revision: int, *, begins_history: bool = False, is_marked: bool = False
+        self, part: Path, base: int | None, revision: int, *, verdict: Verdict = SAME, is_marked: bool = False
     ) -> Archive:
         """Give a complete archive its name, which is later than all others. `is_marked`: for --after-save."""
         histories = self.histories()
         time_ms = max(time.time_ns() // 1_000_000 + 1, histories[-1].archives[-1].time_ms + 1 if histories else 0)
         archive = Archive(time_ms, base, revision, self.path / archive_name(time_ms, base, revision))
-        if begins_history or not histories:
-            histories.append(History(histories[-1].number + 1 if histories else 1, []))
-        histories[-1].archives.append(archive)
+        append_archive(histories, archive, verdict)
         with reported(self.path):
             replace_text(self.path / INDEX_NAME, format_index(histories))
             if is_marked:

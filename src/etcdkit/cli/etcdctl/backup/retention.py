@@ -5,6 +5,10 @@
 That rule alone lets a cluster that has lost its data push the good archives out. So those of a history that has ended
 also stay until they are as old as N regular archives would have made them. Its last full archive, with the incremental
 ones after it, is never removed: nothing newer has that data.
+
+If a compaction leaves no key to compare, the cluster may have lost its data, or its keys come and go. The archives
+before that stay by age, too. A queue ends a history in this way at each full archive, so in a row of such histories
+only the first keeps its last archives for ever.
 """
 
 from __future__ import annotations
@@ -30,11 +34,15 @@ class Retention(NamedTuple):
         surplus_before_ms = full[-self.keep].time_ms
         old_before_ms = (now - self.keep * self.period_seconds) * 1000
         outdated = []
+        follows_doubt = False
         for history in histories:
-            limit_ms = surplus_before_ms if history is histories[-1] else min(surplus_before_ms, old_before_ms)
-            for group in _split_at_full(history.archives)[:-1]:
-                if group[-1].time_ms < limit_ms:
+            groups = _split_at_full(history.archives)
+            ends_in_doubt = history.is_doubted(history.archives[-1])
+            for group in groups if follows_doubt and ends_in_doubt else groups[:-1]:
+                goes_by_age = history is not histories[-1] or history.is_doubted(group[0])
+                if group[-1].time_ms < (min(surplus_before_ms, old_before_ms) if goes_by_age else surplus_before_ms):
                     outdated += group
+            follows_doubt = ends_in_doubt
         return outdated
 
 

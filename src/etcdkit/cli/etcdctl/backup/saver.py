@@ -24,7 +24,7 @@ from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, IO, Exit
 from etcdkit.cli.etcdctl.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import FIRST_REVISION, Archive, is_pending
-from etcdkit.cli.etcdutl.archive.lineage import continues
+from etcdkit.cli.etcdutl.archive.lineage import ENDED, SAME, Verdict, compare
 from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 
 METRICS_NAME: Final = "etcd_backup.prom"
@@ -60,15 +60,16 @@ class Saver:
             revision = self.download_full(self._session.endpoints)
             part = self.folder.part(FULL_PART)
             histories = self.folder.histories()
-            is_new = bool(histories) and (
-                ends_history or not continues(histories[-1].archives, Archive(0, None, revision, part))
-            )
+            verdict = SAME
+            if histories:
+                verdict = ENDED if ends_history else compare(histories[-1].archives, Archive(0, None, revision, part))
             with reported(self.folder.journal):
                 self.folder.journal.unlink(missing_ok=True)  # Nothing can prove any more what its revisions meant.
-            self.publish(part, None, revision, begins_history=is_new)
-            if is_new:
+            self.publish(part, None, revision, verdict=verdict)
+            if not verdict.is_same:
+                cause = "a compaction has left none of its keys, as if " if verdict.is_doubtful else ""
                 self._session.print_error(
-                    f"Warning: history {histories[-1].number} has ended: the cluster was restored, emptied or "
+                    f"Warning: history {histories[-1].number} has ended: {cause}the cluster was restored, emptied or "
                     "replaced. Its archives are kept\n"
                 )
 
@@ -83,10 +84,10 @@ class Saver:
             self._fail()
             raise
 
-    def publish(self, part: Path, base: int | None, revision: int, *, begins_history: bool = False) -> None:
+    def publish(self, part: Path, base: int | None, revision: int, *, verdict: Verdict = SAME) -> None:
         """Name an archive that was read back; `finish` does the rest. Raise Exit."""
         is_marked = bool(self._after_save.program)
-        archive = self.folder.publish(part, base, revision, begins_history=begins_history, is_marked=is_marked)
+        archive = self.folder.publish(part, base, revision, verdict=verdict, is_marked=is_marked)
         print(f"Snapshot saved at {archive.path}", flush=True)
         if self._unfinished is not None:
             self._write_metrics()  # A program that hangs shows as archives that wait.

@@ -35,6 +35,12 @@ class History(NamedTuple):
 
     number: int
     archives: list[Archive]
+    # After the archive of this time a compaction left none of its keys: the cluster may have been emptied, or not.
+    doubted_ms: int = -1
+
+    def is_doubted(self, archive: Archive) -> bool:
+        """Return whether the later archives may be of another cluster, without a proof."""
+        return archive.time_ms <= self.doubted_ms
 
 
 def first_revision(archives: Sequence[Archive]) -> int:

@@ -3,7 +3,7 @@
 A cluster that was restored, emptied or replaced begins a new history, always with a full archive. The archives
 themselves show that: a full one is compared with the keys before it. So a copy of the archives alone is enough, and so
 is a folder of an older version. The comparison reads both, so the archiver notes each result in INDEX_NAME, one archive
-a line: `<number of the history> <file name>`.
+a line: `<number of the history> <file name>`, and ` ?` if it is doubted (`History.is_doubted`).
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdutl.archive.folder import Archive, list_archives
@@ -26,51 +26,75 @@ INDEX_NAME: Final = "histories.index"
 # etcd 3.5.0 to 3.5.2 may save the index of an entry before its changes.
 INDEX_TOLERANCE: Final = 1
 
-_LINE: Final = re.compile(r"^(\d{1,9}) (\S+)\s*$", re.MULTILINE)
+_LINE: Final = re.compile(r"^(\d{1,9}) (\S+)( \?)?\s*$", re.MULTILINE)
+
+
+class Verdict(NamedTuple):
+    """What the comparison of a full archive with those before it has shown."""
+
+    is_same: bool  # It counts as the same history.
+    is_doubtful: bool = False  # No key was left to compare, and nothing else differs.
+
+
+SAME: Final = Verdict(is_same=True)
+ENDED: Final = Verdict(is_same=False)
 
 
 def read_histories(folder: Path) -> list[History]:
     """Return the histories of a folder, the oldest first. Raise OSError."""
     archives = list_archives(folder)
-    noted = _read_index(folder)
+    noted, doubted = _read_index(folder)
     histories: list[History] = []
     for archive in archives:
         number = noted.get(archive.path.name)
+        verdict = SAME
         if histories:
-            last = histories[-1]
-            before = noted.get(last.archives[-1].path.name)
-            if number is not None and before is not None:
-                is_same = number == before
-            else:
-                is_same = not archive.is_full or continues(last.archives, archive)
-            if is_same:
-                last.archives.append(archive)
-                continue
-        histories.append(History(max(number or 0, histories[-1].number + 1 if histories else 1), [archive]))
+            name_before = histories[-1].archives[-1].path.name
+            if number is not None and name_before in noted:
+                verdict = Verdict(number == noted[name_before], name_before in doubted)
+            elif archive.is_full:
+                verdict = compare(histories[-1].archives, archive)
+        append_archive(histories, archive, verdict, number or 0)
     return histories
 
 
+def append_archive(histories: list[History], archive: Archive, verdict: Verdict, number: int = 0) -> None:
+    """Add the newest archive. If it begins a history, that has at least `number`."""
+    if histories and verdict.is_doubtful:
+        histories[-1] = histories[-1]._replace(doubted_ms=histories[-1].archives[-1].time_ms)
+    if histories and verdict.is_same:
+        histories[-1].archives.append(archive)
+    else:
+        histories.append(History(max(number, histories[-1].number + 1 if histories else 1), [archive]))
+
+
 def format_index(histories: Sequence[History]) -> str:
-    return "".join(f"{history.number} {archive.path.name}\n" for history in histories for archive in history.archives)
+    return "".join(
+        f"{history.number} {archive.path.name}{' ?' if history.is_doubted(archive) else ''}\n"
+        for history in histories
+        for archive in history.archives
+    )
 
 
-def _read_index(folder: Path) -> dict[str, int]:
+def _read_index(folder: Path) -> tuple[dict[str, int], set[str]]:
+    """Return the history of each file name, and the names that are doubted."""
     try:
         text = (folder / INDEX_NAME).read_text(errors="replace")
     except FileNotFoundError:
-        return {}
-    return {name: int(number) for number, name in _LINE.findall(text)}
+        return {}, set()
+    lines = _LINE.findall(text)
+    return {name: int(number) for number, name, _ in lines}, {name for _, name, mark in lines if mark}
 
 
-def continues(archives: Sequence[Archive], full: Archive) -> bool:
+def compare(archives: Sequence[Archive], full: Archive) -> Verdict:
     """Return whether a full archive is of the same history as those before it, as far as anything shows."""
     if full.revision < last_revision(archives):
-        return False
+        return ENDED
     try:
         found = _read_newest_state(archives)
-        return found is None or _agrees(*found, full)
+        return SAME if found is None else _compare_keys(*found, full)
     except (ArchiveDamaged, StorageError):
-        return True  # A file that cannot be read contradicts nothing.
+        return SAME  # A file that cannot be read contradicts nothing.
 
 
 def read_last_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState]:
@@ -96,15 +120,18 @@ def _read_newest_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState] 
     return None
 
 
-def _agrees(base: Archive, before: KeyState, full: Archive) -> bool:
+def _compare_keys(base: Archive, before: KeyState, full: Archive) -> Verdict:
     after = KeyState()
     after.read(full, max(before.revision, read_compact_revision(full)))
     if after.revision == before.revision:
-        return after.fingerprint == before.fingerprint
+        return Verdict(after.fingerprint == before.fingerprint)
     # A compaction has removed the revision that could be compared. What is left of that time must still fit.
-    if not _keys_fit(before, after) or _has_lost_all(before, after):
-        return False
-    return not _was_bumped(full, before.revision) and _has_same_log(base, full)
+    if not _keys_fit(before, after) or _was_bumped(full, before.revision) or not _has_same_log(base, full):
+        return ENDED
+    if not before.keys or any(key.create_revision <= before.revision for key in after.keys.values()):
+        return SAME
+    # No key is left, as if the cluster was emptied. That is normal if all keys had a lease.
+    return Verdict(is_same=all(key.lease for key in before.keys.values()), is_doubtful=True)
 
 
 def _keys_fit(before: KeyState, after: KeyState) -> bool:
@@ -118,12 +145,6 @@ def _keys_fit(before: KeyState, after: KeyState) -> bool:
         if old != new and (new.mod_revision <= before.revision or new.version <= old.version):
             return False
     return True
-
-
-def _has_lost_all(before: KeyState, after: KeyState) -> bool:
-    """Return whether no key is left, as if the cluster was emptied. That is normal if all keys had a lease."""
-    has_survivor = any(key.create_revision <= before.revision for key in after.keys.values())
-    return not has_survivor and any(not key.lease for key in before.keys.values())
 
 
 def _was_bumped(full: Archive, after: int) -> bool:

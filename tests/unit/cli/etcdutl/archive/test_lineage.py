@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.cli.etcdctl.backup.folder import BackupFolder
+from etcdkit.cli.etcdctl.backup.retention import Retention
 from etcdkit.cli.etcdutl.archive.folder import archive_name
 from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, format_index, read_histories
 from etcdkit.storage.schema import meta
@@ -53,6 +55,30 @@ def test_a_cluster_of_locks_keeps_its_history(tmp_path) -> None:
     write_full(tmp_path, 1, 2, [put(2, b"lock", b"", lease=7)])
     write_full(tmp_path, 2, 9, [put(9, b"lock", b"", lease=8)], compacted=8)
     assert sizes(tmp_path) == {1: 2}
+
+
+def outdated(folder, now):
+    """The revisions that `--keep=1` removes with a period of 100 s; the same with the index as without it."""
+    compared = read_histories(folder)
+    BackupFolder(folder).close()
+    assert read_histories(folder) == compared
+    return [archive.revision for archive in Retention(1, 100).list_outdated(compared, now)]
+
+
+def test_archives_of_locks_that_may_be_lost_go_by_age(tmp_path) -> None:
+    write_full(tmp_path, 1, 2, [put(2, b"lock", b"", lease=7)])
+    for second in (2, 3):
+        write_full(tmp_path, second, 9, [put(9, b"lock", b"", lease=8)], compacted=8)
+    assert outdated(tmp_path, 4) == [9]
+    assert outdated(tmp_path, 102) == [2, 9]
+
+
+def test_archives_of_a_queue_do_not_pile_up(tmp_path) -> None:
+    for at in (10, 20, 30, 40):
+        write_full(tmp_path, at, at, [put(at, b"job%d" % at, b"")], compacted=at)
+    write_full(tmp_path, 50, 2, [A])
+    assert outdated(tmp_path, 51) == []
+    assert outdated(tmp_path, 1000) == [20, 30], "the first may be a real loss, and the last is one"
 
 
 def test_a_restored_cluster_has_a_history_of_its_own(tmp_path) -> None:
