@@ -33,7 +33,7 @@ from etcdkit.cli.etcdutl.archive.key_state import read_fingerprints, read_state
 from etcdkit.cli.etcdutl.archive.lineage import read_compact_revision, read_histories
 from etcdkit.cli.etcdutl.archive.overview import describe_history
 from etcdkit.cli.etcdutl.archive.replay import ENDED_LEASE_SECONDS, ArchiveReplay
-from etcdkit.cli.etcdutl.archive.timeline import describe_doubt, format_time, read_noted, read_records
+from etcdkit.cli.etcdutl.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
 from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
 from etcdkit.cli.etcdutl.session import print_error
 from etcdkit.cli.etcdutl.table_archive import POINT_FLAGS
@@ -159,6 +159,7 @@ def _choose_by_time(allowed: Sequence[History], histories: Sequence[History], ti
     history = _only_one(found, histories, format_time(time_ms))
     record = find_record(records[history.number], time_ms)
     assert record is not None
+    check_is_covered(records[history.number], record, time_ms)
     print(f"Restoring revision {record.revision}, recorded at {format_time(record.time_ms)}", flush=True)
     if doubt := describe_doubt(records[history.number], record, time_ms):
         _warn(doubt)

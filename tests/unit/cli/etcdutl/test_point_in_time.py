@@ -64,6 +64,37 @@ def test_what_the_folder_lacks_is_refused(words: list[str], text: str, tmp_path:
     assert not (tmp_path / "data").exists()
 
 
+def write_followed(folder: Path, revision_at: dict[int, int]) -> None:
+    """Write revisions 2 to 5, and the revision that the archiver has read at each second."""
+    folder.mkdir()
+    write_archive(folder / archive_name(1000, None, 2), [put(2, b"2", b"")])
+    times = [((at * 1000).to_bytes(8, "big"), revision_at[at].to_bytes(8, "big")) for at in sorted(revision_at)]
+    changes = [put(at, b"%d" % at, b"") for at in (3, 4, 5)]
+    write_archive(folder / archive_name(999_000, 2, 5), changes, {b"times": times})
+
+
+@pytest.mark.parametrize(("second", "revision"), [(15, 3), (500, 4), (600, 4), (700, 5)])
+def test_times_beside_a_gap_are_covered(second: int, revision: int, tmp_path: Path) -> None:
+    write_followed(tmp_path / "archives", {10: 3, 300: 4, 600: 4, 700: 5})
+    assert restore(tmp_path / "archives", f"--at={format_time(second * 1000)}") == 0
+    assert max(Contents(tmp_path / "data/member/snap/db").entries()) == b"%d" % revision
+
+
+@pytest.mark.parametrize(
+    ("revision_at", "text"),
+    [
+        ({10: 3, 300: 5}, "do not cover .*revision 3 .* nothing until revision 5 .*use --revision 3"),
+        ({95: 3, 103: 3, 96: 4, 104: 5}, "two states, because the clock .*revision 4 .* but revision 3"),
+    ],
+    ids=["no archiver ran", "the clock was set back"],
+)
+def test_a_time_without_one_state_is_refused(revision_at: dict[int, int], text: str, tmp_path: Path) -> None:
+    write_followed(tmp_path / "archives", revision_at)
+    with pytest.raises(Exit, match=text):
+        restore(tmp_path / "archives", f"--at={format_time(100_000)}")
+    assert not (tmp_path / "data").exists()
+
+
 def test_nothing_is_written_beside_the_data_directory(tmp_path: Path) -> None:
     """Its owner may have no right to."""
     for name in ("archives", "data"):

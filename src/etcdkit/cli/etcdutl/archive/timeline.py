@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
+from typing import Final
 
 from etcdkit.cli.etcdutl.archive.folder import Archive
-from etcdkit.cli.etcdutl.archive.history import Record
+from etcdkit.cli.etcdutl.archive.history import NotArchived, Record, find_record
 from etcdkit.cli.etcdutl.archive.verify import TIMES_BUCKET
 from etcdkit.storage.bolt.reader import BoltReader
+
+# The longest time between two records of an archiver that follows its cluster.
+RECORD_INTERVAL_MS: Final = 10_000
 
 
 def read_records(archives: Sequence[Archive]) -> list[Record]:
@@ -29,6 +33,34 @@ def read_noted(archive: Archive) -> list[Record]:
             for items in reader.iterate(TIMES_BUCKET)
             for time_ms, revision in items
         ]
+
+
+def check_is_covered(records: Sequence[Record], chosen: Record, time_ms: int) -> None:
+    """Raise NotArchived if a time lies in a gap between the archiver's records, or if its clock has shown it twice.
+
+    Full archives alone have no such records: there, a time chooses one of them.
+    """
+    reads = [record for record in records if record.is_read]
+    if not reads:
+        return
+    reached = find_record(reads, time_ms) or Record(0, 0)
+    lower = [record for record in reads if record.time_ms > time_ms and record.revision < reached.revision]
+    if lower:
+        raise NotArchived(
+            f"{format_time(time_ms)} can mean two states, because the clock or the cluster went back: "
+            f"{_describe(reached)}, but {_describe(max(lower))}. Choose with --revision"
+        )
+    later = (record for record in records if record.time_ms >= time_ms and record.revision >= chosen.revision)
+    following = min(later, default=chosen)
+    if following.revision > chosen.revision and time_ms - chosen.time_ms > RECORD_INTERVAL_MS:
+        raise NotArchived(
+            f"the archives do not cover {format_time(time_ms)}: {_describe(chosen)}, and then nothing until "
+            f"{_describe(following)}. For the state before this gap, use --revision {chosen.revision}"
+        )
+
+
+def _describe(record: Record) -> str:
+    return f"revision {record.revision} was recorded at {format_time(record.time_ms)}"
 
 
 def describe_doubt(records: Sequence[Record], chosen: Record, time_ms: int) -> str:
