@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import tarfile
@@ -13,7 +14,7 @@ import pytest
 
 from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME
 from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdutl.archive.folder import is_pending, list_archives
+from etcdkit.cli.etcdutl.archive.folder import archive_name, is_pending, list_archives
 from etcdkit.cli.etcdutl.archive.lineage import read_histories
 from etcdkit.cli.etcdutl.archive.timeline import format_time
 from etcdkit.cli.etcdutl.main import run
@@ -170,6 +171,20 @@ def test_a_metrics_file_that_fails_makes_no_more_archives(server, start, tmp_pat
     wait_until(lambda: service.printed.count("cannot write") >= 2)
     first, second = list_archives(tmp_path)[:2]
     assert second.time_ms - first.time_ms >= 300
+
+
+def test_full_archives_go_on_after_the_clock_was_set_back(server, tmp_path):
+    folder = tmp_path / "archives"
+    save(server, folder, "--incremental")
+    future = time.time() + 365 * 86400
+    moved = list_archives(folder)[0].path.rename(folder / archive_name(int(future * 1000), None, 1))
+    os.utime(moved, (future, future))
+
+    for _ in range(2):
+        save(server, folder, "--incremental")
+
+    assert [archive.is_full for archive in list_archives(folder)] == [True, False, True, False]
+    assert metrics(folder)["newest_timestamp_seconds"] < future - 86400, "or no alert on its age could fire"
 
 
 def write_uploader(folder):

@@ -33,7 +33,7 @@ from etcdkit.cli.etcdctl.backup.saver import FULL_PART, RETRY_SECONDS, Saver, ch
 from etcdkit.cli.etcdctl.backup.times import Times
 from etcdkit.cli.etcdctl.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdutl.archive.folder import append_digest
+from etcdkit.cli.etcdutl.archive.folder import append_digest, saved_seconds
 from etcdkit.cli.etcdutl.archive.history import NotArchived
 from etcdkit.cli.etcdutl.archive.key_state import encode_fingerprints
 from etcdkit.cli.etcdutl.archive.lineage import read_last_state
@@ -75,7 +75,7 @@ class IncrementalSaver:
         if broken is not None:
             print(f"The next archive is full: {broken.reason}", flush=True)
             self._saver.save_full(ends_history=broken.ends_history)
-        elif not self._seconds_until_full(self._full_every):
+        elif not self._seconds_until_regular_full():
             self._saver.save_full()
 
     def _read_once(self, follower: Follower) -> Iterator[list[Item]]:
@@ -132,7 +132,7 @@ class IncrementalSaver:
         """Save one archive. Return whether it is the last: it has all that was written before the signal."""
         is_last = False
         began = time.monotonic()
-        full_due = max(began + self._seconds_until_full(self._full_every), self._last_download + self._every)
+        full_due = max(began + self._seconds_until_regular_full(), self._last_download + self._every)
 
         def changes() -> Iterator[list[Item]]:
             nonlocal is_last
@@ -179,7 +179,7 @@ class IncrementalSaver:
     def _maybe_begin_again(self, broken: Break) -> bool:
         """Make the full archive that the next incremental ones need, unless a signal comes first. Raise Exit."""
         print(f"The next archive is full: {broken.reason}", flush=True)
-        self._saver.pause(self._seconds_until_full(self._every), lambda: self._is_stopping)
+        self._saver.pause(self._seconds_until_next_full(), lambda: self._is_stopping)
         if self._is_stopping:
             return False
         self._saver.save_full(ends_history=broken.ends_history)
@@ -208,9 +208,16 @@ class IncrementalSaver:
         if download is not None and not self._is_stopping:
             wait([download.revision])  # The next one needs its file.
 
-    def _seconds_until_full(self, period: float) -> float:
+    def _seconds_until_next_full(self) -> float:
         full = [archive for archive in self._saver.folder.archives() if archive.is_full]
-        return seconds_until_due(full, period, time.time())
+        return seconds_until_due(full, self._every, time.time())
+
+    def _seconds_until_regular_full(self) -> float:
+        """This is asked again and again, so a last one from the far future would put the next one off for ever."""
+        now = time.time()
+        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
+        ahead = saved_seconds(full[-1], now) - now if full else inf
+        return 0.0 if ahead > self._full_every else max(ahead + self._full_every, 0.0)
 
     def _on_signal(self, number: int, frame: object) -> None:
         """Let the current archive be finished."""

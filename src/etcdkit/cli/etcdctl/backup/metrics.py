@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.cli.etcdutl.archive.folder import is_pending
+from etcdkit.cli.etcdutl.archive.folder import is_pending, saved_seconds
 from etcdkit.cli.etcdutl.archive.history import History
 
 # The collector runs as another user, and the file has no secrets.
@@ -42,8 +42,9 @@ def format_metrics(attempt: Attempt, histories: Sequence[History]) -> str:
     ]
     if archives:
         newest = archives[-1]
+        saved = saved_seconds(newest, attempt.time)
         rows += [
-            ("newest_timestamp_seconds", "When the newest archive was complete.", f"{newest.time_ms / 1000:.3f}"),
+            ("newest_timestamp_seconds", "When the newest archive was complete.", f"{saved:.3f}"),
             ("newest_size_bytes", "Size of the newest archive.", str(newest.path.stat().st_size)),
             ("newest_revision", "Last revision in the newest archive.", str(newest.revision)),
             (

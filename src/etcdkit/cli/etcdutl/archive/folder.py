@@ -12,6 +12,7 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -62,6 +63,15 @@ def list_archives(folder: Path) -> list[Archive]:
     """Return the archives of a folder, the oldest first. Raise OSError."""
     found = (parse_name(folder / name) for name in os.listdir(folder))
     return sorted((archive for archive in found if archive is not None), key=lambda archive: archive.path.name)
+
+
+def saved_seconds(archive: Archive, now: float) -> float:
+    """Return when an archive was saved. Names never go back, so they stay ahead of a clock that was set back."""
+    named = archive.time_ms / 1000
+    if named > now + 1:
+        with suppress(OSError):
+            return min(named, archive.path.stat().st_mtime)
+    return named
 
 
 def pending_mark(archive: Path) -> Path:
