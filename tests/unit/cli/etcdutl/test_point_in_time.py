@@ -123,6 +123,19 @@ def test_an_empty_folder_restores_nothing(words: list[str], code: int, tmp_path:
     assert [path.name for path in tmp_path.iterdir()] == ["archives"]
 
 
+def test_a_folder_is_verified_archive_by_archive(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(Exit, match="has no archives"):
+        run(["snapshot", "verify", str(tmp_path)])
+    folder = tmp_path / "archives"
+    write_followed(folder, {10: 5})
+    assert run(["snapshot", "verify", str(folder)]) == 0
+    assert capfd.readouterr().out.count("is sound") == 2
+
+    min(folder.iterdir()).write_bytes(b"damaged")
+    with pytest.raises(Exit, match="1 of 2 files are damaged"):
+        run(["snapshot", "verify", str(folder)])
+
+
 def test_an_incremental_archive_is_not_restored_alone(tmp_path: Path) -> None:
     archive = write_archive(tmp_path / "archive", [put(2, b"a", b"1")], {b"times": []})
     with pytest.raises(Exit, match="only what changed"):

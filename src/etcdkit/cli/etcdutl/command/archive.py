@@ -16,6 +16,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.go_text import human_bytes
 from etcdkit.cli.etcdutl.archive.contents import Contents, NoSuchRevision
+from etcdkit.cli.etcdutl.archive.folder import list_archives
 from etcdkit.cli.etcdutl.archive.kubernetes import readable_value
 from etcdkit.cli.etcdutl.archive.lineage import read_histories
 from etcdkit.cli.etcdutl.archive.overview import list_folder
@@ -29,7 +30,8 @@ def run_verify(session: OfflineSession) -> None:
         raise Exit(BAD_ARGS, "snapshot verify requires at least one argument")
     form = _check_format(session, "simple", "json")
     failures = 0
-    for name in session.words:
+    names = [name for word in session.words for name in _list_files(word)]
+    for name in names:
         try:
             summary = verify_archive(Path(name), check_hash=not session.flags.boolean("skip-hash-check"))
         except ArchiveDamaged as error:
@@ -38,7 +40,20 @@ def run_verify(session: OfflineSession) -> None:
         else:
             print(json.dumps({"file": name, **asdict(summary)}) if form == "json" else _describe(name, summary))
     if failures:
-        raise Exit(ERROR, f"{failures} of {len(session.words)} files are damaged")
+        raise Exit(ERROR, f"{failures} of {len(names)} files are damaged")
+
+
+def _list_files(name: str) -> list[str]:
+    """A folder stands for its archives."""
+    if not os.path.isdir(name):
+        return [name]
+    try:
+        archives = list_archives(Path(name))
+    except OSError as error:
+        raise Exit(ERROR, f"{name}: {(error.strerror or '').lower()}") from None
+    if not archives:
+        raise Exit(ERROR, f"{name} has no archives of `etcdctl snapshot save --keep`")
+    return [str(archive.path) for archive in archives]
 
 
 def _describe(name: str, summary: ArchiveSummary) -> str:
