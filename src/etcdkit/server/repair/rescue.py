@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
@@ -60,8 +61,9 @@ class Rescued:
 
 @contextmanager
 def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -> Iterator[Rescued]:
-    """Yield the member's state. `scratch` must not exist. Raise StorageError if a member uses the directory.
+    """Yield the member's state. Raise StorageError if a member uses the directory.
 
+    `scratch`: the beginning of the path of a temporary directory.
     `apply_uncertain`: also apply the entries whose result is not known.
     """
     with ExitStack() as stack:
@@ -74,8 +76,9 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
                 break
         if not states and not log.entries:
             raise StorageError(f"{data_dir.path} is not the data directory of a member: it has neither keys nor a log")
+        # A new name: what is there may be left from a killed rescue, or belong to the operator.
+        scratch = Path(tempfile.mkdtemp(prefix=f"{scratch.name}.", dir=scratch.parent))
         stack.callback(shutil.rmtree, scratch, ignore_errors=True)
-        scratch.mkdir(mode=0o700, exist_ok=True)
         work = _Work(data_dir, log, states, scratch, apply_uncertain)
         database = work.open_database()
         stack.callback(database.close)

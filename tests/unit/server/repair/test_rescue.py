@@ -20,7 +20,7 @@ def look(data_dir: Path) -> tuple[int, bool, list[str], list[str]]:
     with rescue(DataDir(data_dir), scratch) as rescued:
         count = sum(len(items) for items in rescued.database.iterate(b"key"))
         found = count, rescued.v2store.find_value("/1/x") == "v", rescued.notes, rescued.missing
-    assert not scratch.exists()
+    assert not list(scratch.parent.glob("scratch.*"))
     return found
 
 
@@ -47,6 +47,13 @@ def test_a_lost_log_is_named(tmp_path: Path) -> None:
         "what was written after raft index 3, if anything: the log is damaged or lost",
         "writes of the v2 API after raft index 0, if there were any",
     ]
+
+
+def test_a_folder_with_the_name_of_the_scratch_is_neither_used_nor_removed(tmp_path: Path) -> None:
+    write_member(tmp_path / "data")
+    shutil.move(tmp_path / "data/member/store", tmp_path / "scratch/store")
+    assert look(tmp_path / "data")[0] == 3
+    assert (tmp_path / "scratch/store/current").exists()
 
 
 def test_refusals(tmp_path: Path) -> None:
