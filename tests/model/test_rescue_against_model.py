@@ -2,8 +2,8 @@
 
 ETCDKIT_RESCUE_SEEDS is the number of seeds (`make rescue-model`). Each history is damaged in several ways.
 
-Two kinds of damage leave no trace and are not made (docs/recovery.md): other bytes than zeros inside a value in the
-store, and zeros from the end of a record to the end of the log.
+Two kinds of damage leave no trace and are not made (docs/recovery.md): other bytes than zeros inside a value that the
+log does not reach back to, and zeros from the end of a record to the end of the log.
 """
 
 import os
@@ -178,7 +178,8 @@ def check(history, data_dir, damages):
 def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_path):
     random = Random(seed)
     history = History(tmp_path / "whole/member", random)
-    assert "MISSING" not in check(history, tmp_path / "whole", []).report
+    whole = check(history, tmp_path / "whole", [])
+    assert "MISSING" not in whole.report and not whole.suspects
     has_whole_log = any((tmp_path / "whole/member/wal").glob("0000000000000000-*"))
 
     for _ in range(DAMAGES_PER_SEED):
@@ -192,4 +193,10 @@ def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_pa
         if has_whole_log and not log_count:
             assert "MISSING" not in outcome.report and not outcome.suspects
         shutil.rmtree(copy)
+    if has_whole_log:
+        stored = [kv.value for at, kv, _ in whole.records if kv.value and at <= history.stored_revision]
+        value = random.choice(stored)
+        [path] = (tmp_path / "whole").glob("member/store/*/data.mdb")
+        path.write_bytes(path.read_bytes().replace(value, value[:-1] + b"!"))
+        assert check(history, tmp_path / "whole", ["a changed byte"]).keys == whole.keys
     shutil.rmtree(tmp_path / "whole")

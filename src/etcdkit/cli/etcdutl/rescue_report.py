@@ -19,5 +19,5 @@ def report_of(rescued: Rescued) -> str:
     if rescued.has_unapplied:
         lines.append(UNAPPLIED)
     if not rescued.missing and not rescued.uncertain:
-        lines.append("Nothing is missing: everything that the member had acknowledged is there.")
+        lines.append("Nothing is missing: the files show no sign of a lost or changed write.")
     return "\n".join([*lines, ""])

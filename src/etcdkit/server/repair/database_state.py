@@ -43,6 +43,7 @@ class Suspect(NamedTuple):
     key: bytes
     revision: int
     digest: bytes  # see `digest_of`
+    reason: str = "has zeros where a lost sector would leave them"
 
 
 def digest_of(key: bytes, value: bytes) -> bytes:
@@ -68,8 +69,9 @@ class DatabaseState:
     missing_records: int | None = 0
     is_openable: bool = False  # by LMDB, as it is
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
-    # Pages have no checksums. These records can be read, but have zeros where a lost sector would leave them.
+    # Pages have no checksums. These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
+    compared_after: int = 0  # the values after this revision were compared with the log
 
     @property
     def is_whole(self) -> bool:

@@ -10,7 +10,7 @@ The log also has the requests that were refused. Only the state before an entry 
 the first entry for which that state is not known.
 
 The directory is only read. What had to be built is in a scratch directory, which is removed at the end. If `missing`
-and `uncertain` are empty, the result is everything that the member had acknowledged.
+and `uncertain` are empty, the files show no sign that an acknowledged write is lost or changed.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
 from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.lost_records import refill
+from etcdkit.server.repair.value_check import check_values
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
@@ -70,7 +71,9 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         stack.enter_context(data_dir.lock())
         log = read_remains(os.fspath(data_dir.wal))
         states: list[DatabaseState] = []
+        is_from_nothing = _is_from_nothing(data_dir, log)
         for state in find_states(data_dir):
+            check_values(state, log, is_from_nothing=is_from_nothing)
             states.append(state)
             if state.is_openable and state.index and not state.suspects:
                 break
@@ -84,6 +87,22 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         stack.callback(database.close)
         v2store = work.read_v2(database)
         yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied)
+
+
+def _find_snapshot_indexes(data_dir: DataDir, log: LogRemains) -> set[int]:
+    return {*list_snapshot_indexes(data_dir), *(index for _, index in log.snapshots)}
+
+
+def _is_from_nothing(data_dir: DataDir, log: LogRemains) -> bool:
+    """Return whether the log begins with the member's first start, on an empty database.
+
+    A restored member has a database before its first entry, and a snapshot after the entries that name the members.
+    """
+    entries = log.entries
+    if not entries or entries[0].index != 1:
+        return False
+    first_request = next((entry.index for entry in entries if entry.type == ENTRY_NORMAL), entries[-1].index + 1)
+    return not any(0 < index < first_request for index in _find_snapshot_indexes(data_dir, log))
 
 
 class _Work:
@@ -101,7 +120,8 @@ class _Work:
         self._states = states
         self._scratch = scratch
         self._apply_uncertain = apply_uncertain
-        self._snapshot_indexes = {*list_snapshot_indexes(data_dir), *(index for _, index in log.snapshots)}
+        self._snapshot_indexes = _find_snapshot_indexes(data_dir, log)
+        self._is_from_nothing = _is_from_nothing(data_dir, log)
         self._log_end = log.entries[-1].index if log.entries else 0
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
@@ -152,18 +172,6 @@ class _Work:
         """Return how many revisions a state and the entries after it give at most."""
         count = max(1, state.revision) - (state.missing_records or 0)
         return count if state.lacks(*_GUARDS) else count + sum(map(changes_database, self._log.run_after(state.index)))
-
-    @cached_property
-    def _is_from_nothing(self) -> bool:
-        """Whether the log begins with the member's first start, on an empty database.
-
-        A restored member has a database before its first entry, and a snapshot after the entries that name the members.
-        """
-        entries = self._log.entries
-        if not entries or entries[0].index != 1:
-            return False
-        first_request = next((entry.index for entry in entries if entry.type == ENTRY_NORMAL), entries[-1].index + 1)
-        return not any(0 < index < first_request for index in self._snapshot_indexes)
 
     @cached_property
     def _alignment(self) -> LogAlignment:
@@ -305,13 +313,17 @@ class _Work:
     def _suspects(self) -> list[str]:
         """The records that may be damaged, except those that the log confirms."""
         suspects = [each for each in self._base.suspects if not self._alignment.has_put(each.digest)]
-        return [f"the value of {str(each.key)[1:]} at revision {each.revision}" for each in suspects]
+        return [f"the value of {str(each.key)[1:]} at revision {each.revision} {each.reason}" for each in suspects]
 
     def _name_suspects(self) -> None:
-        named = self._suspects[:_SUSPECTS_NAMED_MAX]
-        if len(self._suspects) > len(named):
-            named.append(f"each of {len(self._suspects) - len(named)} more values")
-        self.uncertain += [f"{value} has zeros where a lost sector would leave them" for value in named]
+        self.uncertain += self._suspects[:_SUSPECTS_NAMED_MAX]
+        if len(self._suspects) > _SUSPECTS_NAMED_MAX:
+            self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be damaged")
+        if self._base.compared_after > 1:
+            self.notes.append(
+                f"values up to revision {self._base.compared_after} cannot be compared with the log, "
+                "so a changed byte in one of them is not noticed"
+            )
 
 
 def _read_ids(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> set[int]:

@@ -116,6 +116,17 @@ def test_a_lost_entry_is_named_unless_the_store_shows_that_it_was_for_v3(is_v2, 
     assert rescued.v2store.find_value("/1/late") == (None if is_v2 else "v")
 
 
+@pytest.mark.parametrize("index", [5, MIDDLE])
+def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_path):
+    write_member(tmp_path, entry(70, put=pb.PutRequest(key=b"key1", ignore_value=True)), failed_swap(20))
+    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path.write_bytes(path.read_bytes().replace(b"<%d><" % index, b"<%d>!" % index))
+    _, rescued = look(tmp_path)
+    named = "the value of 'key10' at revision 50 is damaged, or its key is: no request in the log wrote it"
+    assert rescued.uncertain == [named] * (index == MIDDLE)
+    assert any(note.startswith("values up to revision 20 cannot be compared") for note in rescued.notes)
+
+
 def test_zeros_in_a_value_are_named_unless_the_log_has_them_too(tmp_path):
     zeros = [entry(index, put=pb.PutRequest(key=b"blob%d" % index, value=bytes(600))) for index in (5, MIDDLE)]
     write_member(tmp_path, *zeros)

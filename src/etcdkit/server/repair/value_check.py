@@ -1,0 +1,77 @@
+"""Compares the values of a database with the log: pages have no checksums, but the records of the log do.
+
+A record that the entries in the log made must have the key and the value of one of their puts. These are all records if
+the log reaches back to an empty database. Otherwise they are those after a put that is followed by exactly as many
+revisions as entries that may write (see `log_alignment`).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdkit.base.invariant import InvariantError
+from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.server.repair.database_state import DatabaseState, Suspect, digest_of
+from etcdkit.server.repair.log_alignment import may_write
+from etcdkit.server.repair.log_remains import LogRemains
+from etcdkit.server.repair.log_replay import find_v3_request, puts_of
+from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.buckets import Bucket
+from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
+
+_DIFFERS: Final = "is damaged, or its key is: no request in the log wrote it"
+
+
+class _Puts:
+    """The puts of the entries that lead to a state of a database, back to the first one that is lost."""
+
+    def __init__(self, log: LogRemains, state: DatabaseState) -> None:
+        self.after_index = state.index
+        self.after_revision = state.revision  # if none of the entries was refused
+        # By the digest of a put: its revision if no later entry was refused. 0 if the put is there twice.
+        self.revisions: dict[bytes, int] = {}
+        self.keys_without_value: set[bytes] = set()
+        for entry in reversed([each for each in log.entries if each.index <= state.index]):
+            if entry.index != self.after_index or entry.index in log.unverified:
+                break
+            try:
+                proposal = find_v3_request(entry)
+            except InvariantError:
+                break
+            for put in puts_of(proposal) if proposal else ():
+                digest = digest_of(put.key, put.value)
+                self.revisions[digest] = 0 if digest in self.revisions else self.after_revision
+                if put.ignore_value:
+                    self.keys_without_value.add(put.key)
+            self.after_index -= 1
+            self.after_revision -= may_write(proposal)
+
+
+def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool) -> None:
+    """Add the records that differ from the log to `state.suspects`, and set `state.compared_after`."""
+    state.compared_after = state.revision
+    if state.index > log.settled and (log.is_end_damaged or log.is_end_abrupt):
+        return  # the lost records may have replaced the last entries
+    puts = _Puts(log, state)
+    if not puts.revisions:
+        return
+    if is_from_nothing and puts.after_index == 0 and not log.faults:
+        state.compared_after = 1
+    unknown: list[Suspect] = []
+
+    def take(bucket: Bucket, record: bytes, stored: bytes) -> None:
+        if bucket != buckets.KEY or not stored or is_tombstone(record):
+            return
+        revision = decode_revision(record)[0]
+        if revision <= puts.after_revision:
+            return
+        kv = KeyValue.FromString(stored)
+        digest = digest_of(kv.key, kv.value)
+        if puts.revisions.get(digest) == revision:
+            state.compared_after = min(state.compared_after, revision - 1)
+        elif digest not in puts.revisions and kv.key not in puts.keys_without_value:
+            unknown.append(Suspect(kv.key, revision, digest, _DIFFERS))
+
+    state.read(take)
+    named = {suspect.revision for suspect in state.suspects}
+    state.suspects += [each for each in unknown if each.revision > state.compared_after and each.revision not in named]
