@@ -32,7 +32,8 @@ from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_replay import replay_v2
+from etcdkit.server.repair.database_state import find_states
+from etcdkit.server.repair.log_replay import V2State, find_learner_doubt, replay_v2
 from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
@@ -92,7 +93,7 @@ def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Ca
     contents = read_contents(source.wal, WalSnapshot(original.index, original.term))
     entries = [_translate(entry, with_v3, on_ignored) for entry in contents.entries]
     last = entries[-1] if entries else Entry(original.term, original.index)
-    snapshot = _make_snapshot(original, contents.entries, Path(target.snap))
+    snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     if not snapshot.is_empty():
         Snapshotter(target.snap).save(snapshot)
@@ -105,12 +106,23 @@ def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Ca
     _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
 
 
-def _make_snapshot(original: Snapshot, entries: list[Entry], folder: Path) -> Snapshot:
-    """Return a snapshot with the keys of API 2 after all entries. `folder` takes temporary files."""
+def _make_snapshot(
+    original: Snapshot, entries: list[Entry], source: Places, target: Places, on_ignored: Callable[[IgnoredEntry], None]
+) -> Snapshot:
+    """Return a snapshot with the keys of API 2 after all entries."""
+
+    def replay(member_ids: set[int]) -> V2State:
+        with tempfile.TemporaryDirectory(dir=target.snap) as scratch:
+            return replay_v2(original, entries, Path(scratch), member_ids=member_ids)
+
     if not entries and original.is_empty():
         return original
-    with tempfile.TemporaryDirectory(dir=folder) as scratch:
-        v2 = replay_v2(original, entries, Path(scratch))
+    v2 = replay(set())
+    if v2.refused_learners:  # That depends on a flag of the member, so only its database knows.
+        state = next(find_states(source.data_dir), None)  # takes no lock on our store
+        v2 = replay(state.member_ids) if state else v2
+        if doubt := find_learner_doubt(v2, state.members_index if state else 0):
+            on_ignored(IgnoredEntry(entries[v2.refused_learners[-1] - original.index - 1], f"uncertain: {doubt}"))
     if v2.index < original.index + len(entries):
         raise StorageError(f"entry {v2.index + 1} of the log cannot be applied")
     for path in (*v2.store.list_children(MEMBERS_PREFIX), *v2.store.list_children(REMOVED_PREFIX)):

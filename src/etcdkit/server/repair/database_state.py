@@ -35,6 +35,7 @@ _ZERO_SECTOR = bytes(511)  # its last byte may be the padding after a record
 _LARGE_BYTES = 2000
 # Every object of Kubernetes ends with an empty field.
 _KUBERNETES_END = b'"\0'
+_MEMBER_BUCKETS = (buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
 class Suspect(NamedTuple):
@@ -49,6 +50,10 @@ class Suspect(NamedTuple):
 def digest_of(key: bytes, value: bytes) -> bytes:
     """Return a short name for a put, by which its request and its record find each other."""
     return hashlib.blake2b(b"%d %b%b" % (len(key), key, value), digest_size=16).digest()
+
+
+def is_member_id(key: bytes) -> bool:
+    return bool(key) and not key.strip(b"0123456789abcdef")
 
 
 def _suspect(record: bytes, stored: bytes) -> Suspect:
@@ -71,6 +76,7 @@ class DatabaseState:
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
     # Pages have no checksums. These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
+    member_ids: set[int] = field(default_factory=set)  # removed ones, too
     compared_after: int = 0  # the values after this revision were compared with the log
 
     @property
@@ -84,6 +90,11 @@ class DatabaseState:
     def lacks(self, *wanted: Bucket) -> bool:
         """Return whether items of one of these buckets may be missing."""
         return any(gap.bucket in wanted for gap in self.gaps)
+
+    @property
+    def members_index(self) -> int:
+        """The entry up to which `member_ids` has all members that the cluster accepted."""
+        return 0 if self.lacks(*_MEMBER_BUCKETS) else self.index
 
     def copy_to(self, backend: Backend) -> None:
         """Write all items to an empty database."""
@@ -114,7 +125,11 @@ def find_states(data_dir: DataDir) -> Iterator[DatabaseState]:
         except StorageError:
             continue  # absent, or damaged
         yield DatabaseState(
-            name=str(path), read=partial(_read_bolt, path), index=summary.index, revision=summary.revision
+            name=str(path),
+            read=partial(_read_bolt, path),
+            index=summary.index,
+            revision=summary.revision,
+            member_ids=summary.member_ids,
         )
 
 
@@ -134,6 +149,7 @@ class _Summary:
         self.index = 0
         self.newest = b""
         self.compacted = 0
+        self.member_ids: set[int] = set()
         self.empty: list[bytes] = []  # records without content
         self.with_zero_sector: list[Suspect] = []
         self.with_zero_end: list[Suspect] = []
@@ -151,6 +167,8 @@ class _Summary:
             self.index = meta.decode_u64(value)
         elif bucket == buckets.META and key == meta.SCHEDULED_COMPACT_REVISION and is_revision(value):
             self.compacted = decode_revision(value)[0]
+        elif bucket in _MEMBER_BUCKETS and is_member_id(key):
+            self.member_ids.add(int(key, 16))
 
     def find_emptied(self) -> list[Gap]:
         """Return a gap for each record whose size was zeroed. Only the mark of a raised revision is empty by right."""
@@ -180,6 +198,7 @@ def _read_store(path: Path) -> list[DatabaseState]:
                 read=partial(_read_states, path, [roots], emptied),
                 index=summary.index,
                 revision=summary.revision,
+                member_ids=summary.member_ids,
                 gaps=salvage.gaps + emptied,
                 missing_records=None if emptied else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,

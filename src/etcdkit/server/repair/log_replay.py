@@ -25,6 +25,7 @@ from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
 from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage.backend import Backend
 
 # Entries between two commits: what was not committed yet is in memory.
@@ -108,8 +109,7 @@ class OfflineApplier:
     def apply(self, entry: Entry) -> Result | None:
         """Apply one entry, and return the answer to its request. Raise InvariantError where a member would end."""
         if entry.type != ENTRY_NORMAL:
-            self.applier.apply_conf_change(entry, lambda change: ConfState())
-            return None
+            return self.applier.apply_conf_change(entry, lambda change: ConfState()).error
         while (outcome := self.applier.apply_entry(entry)) is None:
             continue  # it runs in slices
         if entry.index % COMMIT_ENTRIES == 0:
@@ -159,7 +159,9 @@ class V2State:
 
     store: V2Store
     index: int
-    voter_count: int
+    voter_ids: set[int]
+    # Entries that add a learner too many, unless the member ran with a higher --max-learners. They did not count.
+    refused_learners: list[int]
 
 
 def replay_v2(
@@ -178,6 +180,7 @@ def replay_v2(
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
     index = snapshot.index
+    refused_learners: list[int] = []
     with closing(Backend.open(scratch)) as backend:
         backend.end_entry(_LAST_INDEX, 0)  # so the applier skips the requests for the database
         replay = OfflineApplier(backend, v2store)
@@ -187,8 +190,21 @@ def replay_v2(
             if not is_next and not past_gaps:
                 break
             try:
-                replay.apply(entry)
+                if isinstance(replay.apply(entry), TooManyLearners):
+                    refused_learners.append(entry.index)
             except InvariantError:
                 continue
             index += is_next
-    return V2State(v2store, index, sum(not member.is_learner for member in replay.membership.get_members()))
+    voter_ids = {member.id for member in replay.membership.get_members() if not member.is_learner}
+    return V2State(v2store, index, voter_ids, refused_learners)
+
+
+def find_learner_doubt(v2: V2State, known_index: int) -> str | None:
+    """Return why the v2 keys may be wrong, if the accepted members are known only up to the entry at `known_index`."""
+    doubtful = [index for index in v2.refused_learners if index > known_index]
+    if not doubtful or not has_user_content(v2.store):
+        return None
+    return (
+        f"writes of the v2 API after raft index {doubtful[0]}: a further learner was taken as refused there. If "
+        "--max-learners allowed it, their indexes are too low, and those with prevIndex have other results"
+    )

@@ -26,13 +26,17 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
+from google.protobuf.message import DecodeError
+
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
+from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
 from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.database_state import DatabaseState, find_states
+from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
-from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
+from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, find_learner_doubt, replay_v2
 from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.lost_records import refill
 from etcdkit.server.repair.value_check import check_values
@@ -150,6 +154,11 @@ class _Work:
             database = StoreReader(self._scratch / "store")
         self._name_end()
         self._name_suspects()
+        if any(map(_is_corrupt_alarm, _read_keys(database, buckets.ALARM))):
+            self.uncertain.append(
+                "all keys: the alarm CORRUPT is raised, so the members had different data. "
+                "The new cluster refuses requests until `etcdctl alarm disarm`"
+            )
         return database
 
     def _choose(self) -> DatabaseState:
@@ -264,17 +273,29 @@ class _Work:
                 break
             entries += [Entry(0, index) for index in range(first, last + 1)]
         entries.sort(key=lambda entry: entry.index)
-        members, removed = (_read_ids(database, bucket) for bucket in (buckets.MEMBERS, buckets.MEMBERS_REMOVED))
+        # A restored member got its v2 keys with a snapshot, so its log does not have them.
+        is_start_lost = snapshot.is_empty() and not self._is_from_nothing and self._log.reaches_from(0) > 0
         v2 = replay_v2(
-            snapshot, entries, self._scratch / "v2", member_ids=members | removed, past_gaps=self._apply_uncertain
+            snapshot,
+            [] if is_start_lost and not self._apply_uncertain else entries,
+            self._scratch / "v2",
+            member_ids={member_id for state in self._states for member_id in state.member_ids},
+            past_gaps=self._apply_uncertain,
         )
-        if v2.index < self._end:
-            self.missing.append(f"writes of the v2 API after raft index {v2.index}, if there were any")
-            if any(entry.data and not changes_database(entry) for entry in entries if entry.index > v2.index):
+        exact = 0 if is_start_lost else v2.index
+        if is_start_lost:
+            self.missing.append("the keys of the v2 API with which this member was restored, if there were any")
+        if exact < self._end:
+            self.missing.append(f"writes of the v2 API after raft index {exact}, if there were any")
+            if any(entry.data and not changes_database(entry) for entry in entries if entry.index > exact):
                 self.has_unapplied = not self._apply_uncertain
                 if self._apply_uncertain:
-                    self.uncertain.append(f"requests of the v2 API after raft index {v2.index}: applied where readable")
-        self._name_uncommitted(max(len(members), v2.voter_count))
+                    self.uncertain.append(f"requests of the v2 API after raft index {exact}: applied where readable")
+        if doubt := find_learner_doubt(v2, max((state.members_index for state in self._states), default=0)):
+            self.uncertain.append(doubt)
+        members = {int(key, 16) for key in _read_keys(database, buckets.MEMBERS) if is_member_id(key)}
+        self._name_uncommitted(max(len(members), len(v2.voter_ids)))
+        self._name_other_voters(v2.voter_ids if exact >= self._end else v2.voter_ids | members)
         return v2.store
 
     # -- the report
@@ -309,6 +330,16 @@ class _Work:
             entries = _name_entries(requests[0], requests[-1])
             self.uncertain.append(f"{entries}: taken as committed, but the cluster may have dropped such requests")
 
+    def _name_other_voters(self, voter_ids: set[int]) -> None:
+        """A member that was behind, cut off or removed has whole files, and yet lacks acknowledged writes."""
+        own_id = Metadata.FromString(self._log.metadata).NodeID
+        others = len(voter_ids - {own_id}) if own_id else len(voter_ids) - 1
+        if others > len(voter_ids) // 2:
+            self.uncertain.append(
+                "later writes of the cluster: the other members were a majority without this one. "
+                "If several directories are left, use the one with the highest revision"
+            )
+
     @cached_property
     def _suspects(self) -> list[str]:
         """The records that may be damaged, except those that the log confirms."""
@@ -326,12 +357,16 @@ class _Work:
             )
 
 
-def _read_ids(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> set[int]:
+def _read_keys(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[bytes]:
     name = buckets.NAMES[bucket]
-    if name not in database.bucket_names():
-        return set()
-    keys = [key for items in database.iterate(name) for key, _ in items]
-    return {int(key, 16) for key in keys if key and not key.strip(b"0123456789abcdef")}
+    return [key for items in database.iterate(name) for key, _ in items] if name in database.bucket_names() else []
+
+
+def _is_corrupt_alarm(key: bytes) -> bool:
+    try:
+        return AlarmMember.FromString(key).alarm == CORRUPT
+    except DecodeError:
+        return False
 
 
 def _name_entries(first: int, last: int) -> str:

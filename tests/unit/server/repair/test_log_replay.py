@@ -42,7 +42,7 @@ ENTRIES = [
 def test_changes_of_members_count_in_the_v2_index(tmp_path):
     state = replay_v2(Snapshot(), ENTRIES[:5], tmp_path)
     assert state.store.list_children("/1/queue") == [f"/1/queue/{4:020}"]
-    assert (state.index, state.voter_count) == (5, 1)
+    assert (state.index, state.voter_ids) == (5, {0x1F})
 
 
 @pytest.mark.parametrize("entries", [ENTRIES, ENTRIES[:5] + ENTRIES[6:]], ids=["unreadable", "lost"])
