@@ -86,6 +86,10 @@ def _ignore(bucket: Bucket, key: bytes, value: bytes) -> None:
     """The default of `take`."""
 
 
+def _item_of(bucket: Bucket, key: bytes, value: bytes) -> tuple[bytes, bytes]:
+    return real_item(key, value) if bucket in buckets.WITH_LONG_KEYS else (key, value)
+
+
 class _Walk:
     """One pass over the pages of one meta."""
 
@@ -184,7 +188,7 @@ class _Walk:
         is_missing = bool(damaged)
         for node in nodes:
             is_sorted = self._last_key is None or node.key > self._last_key
-            if node.value is None or not is_sorted or not is_valid(bucket, node.key, node.value):
+            if node.value is None or not is_sorted or not is_valid(bucket, *_item_of(bucket, node.key, node.value)):
                 is_missing = True
                 continue
             if self._open_gap is not None:
@@ -200,8 +204,7 @@ class _Walk:
             self._miss(bucket)
 
     def _give(self, bucket: Bucket, key: bytes, value: bytes) -> None:
-        if bucket in buckets.WITH_LONG_KEYS:
-            key, value = real_item(key, value)
+        key, value = _item_of(bucket, key, value)
         if bucket == buckets.META and key in _COMPACTED_KEYS:
             self._compacted = max(self._compacted, value)
         self._counts[bucket] += 1

@@ -30,9 +30,11 @@ _HASHED_PASSWORD: Final = b"$2"
 
 
 def is_valid(bucket: Bucket, key: bytes, value: bytes) -> bool:
-    """Return whether a record can be what was written. Small buckets are not looked into."""
+    """Return whether a record can be what was written. Of the small buckets, only users and roles are looked into."""
     if bucket == buckets.KEY:
         return _is_record(key, value)
+    if bucket in (buckets.AUTH_USERS, buckets.AUTH_ROLES):
+        return _has_name(User if bucket == buckets.AUTH_USERS else Role, key, value)
     return _is_lease(key, value) if bucket == buckets.LEASE else bool(key)
 
 
@@ -67,6 +69,13 @@ def _is_record(key: bytes, value: bytes) -> bool:
 def _is_lease(key: bytes, value: bytes) -> bool:
     try:
         return len(key) == 8 and records.encode_lease_id(Lease.FromString(value).ID) == key
+    except DecodeError:
+        return False
+
+
+def _has_name(kind: type[User | Role], key: bytes, value: bytes) -> bool:
+    try:
+        return kind.FromString(value).name == key
     except DecodeError:
         return False
 

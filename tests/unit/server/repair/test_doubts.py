@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.pb import etcdserver_pb2, rpc_pb2
+from etcdkit.pb import auth_pb2, etcdserver_pb2, rpc_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.log_replay import OfflineApplier
@@ -84,3 +84,15 @@ def test_the_log_of_a_rescued_member_does_not_have_its_v2_keys(tmp_path):
     [snapshot] = tmp_path.glob("new/member/snap/*.snap")
     snapshot.write_bytes(b"damaged")
     assert look(tmp_path / "new").missing[0].startswith("the keys of the v2 API with which this member was restored")
+
+
+@pytest.mark.parametrize("name", [b"reader", b"reader" * 200], ids=["short", "long"])
+def test_a_damaged_role_is_taken_from_the_log(name, tmp_path):
+    write_member(tmp_path, [add_member(1, 1), entry(2, auth_role_add=rpc_pb2.AuthRoleAddRequest(name=name))])
+    assert look(tmp_path).notes == ["the database is whole, up to raft index 2"]
+    stored = auth_pb2.Role(name=name).SerializeToString()
+    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path.write_bytes(path.read_bytes().replace(stored, b"\xff" + stored[1:]))
+    with rescue(DataDir(tmp_path), tmp_path / "scratch") as rescued:
+        assert list(rescued.database.iterate(b"authRoles")) == [[(name, stored)]]
+        assert not rescued.missing
