@@ -1,4 +1,4 @@
-"""A gRPC client on a blocking socket, for command line tools: it starts fast, without event loop or thread.
+"""A gRPC client on a blocking socket, for command line tools: it starts fast, without an event loop.
 
     channel = BlockingChannel("127.0.0.1:2379")
     answer = channel.unary(b"/etcdserverpb.KV/Range", request_bytes, timeout=5.0)
@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
-from etcdkit.transport.grpc.race import Attempt, Race
+from etcdkit.transport.grpc.race import Attempt, Race, Steps
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
 
 if TYPE_CHECKING:
@@ -243,7 +243,7 @@ class BlockingChannel:
             client_call.raise_unavailable(self.address, race.failures[self])
 
     def attempts(self, *, waits_for_server: bool) -> Iterator[Attempt]:
-        """Yield an attempt for each address, for a `Race`. The one that wins leaves the channel connected.
+        """Yield what a `Race` runs to try each address. The attempt that wins leaves the channel connected.
 
         `waits_for_server`: only the server's first bytes count, which prove that an HTTP/2 server answers.
         """
@@ -251,13 +251,7 @@ class BlockingChannel:
             yield dial.succeeded()
             return
         self.close()
-        try:
-            places = dial.resolve(self.address)
-        except (OSError, UnicodeError) as error:
-            yield dial.failed(error)
-            return
-        for family, place in places:
-            yield self._attempt(family, place, waits_for_server=waits_for_server)
+        yield self._look_up(waits_for_server=waits_for_server)
 
     def unary(self, path: bytes, message: bytes, timeout: float | None = None, metadata: Metadata = ()) -> bytes:
         """Make one call and return the response. `timeout` in seconds covers the whole call; raises EtcdError."""
@@ -352,6 +346,10 @@ class BlockingChannel:
             self._endpoint.flush()
         except OSError:
             self.close()
+        except BaseException:
+            # From a signal handler, such as Ctrl-C. Half a frame may be sent: the next bytes would become its rest.
+            self.close()
+            raise
 
     def wait_input(self, deadline: float | None) -> None:
         """Read the socket once and dispatch. Raises TimeoutError at the deadline; a lost connection ends all calls."""
@@ -368,6 +366,9 @@ class BlockingChannel:
             raise TimeoutError from None
         except OSError:
             self.close()
+        except BaseException:
+            self.close()  # as in `push`: bytes may have been read, and not dispatched
+            raise
 
     def _receive(self, sock: socket.socket, session: Session, deadline: float | None) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
@@ -391,7 +392,11 @@ class BlockingChannel:
                 self._endpoint.flush()
         return b""
 
-    def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Attempt:
+    def _look_up(self, *, waits_for_server: bool) -> Attempt:
+        places = yield from dial.resolve(self.address)
+        return [self._attempt(family, place, waits_for_server=waits_for_server) for family, place in places]
+
+    def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Steps:
         sock = socket.socket(family, socket.SOCK_STREAM)
         session = Session(self._endpoint)
         try:
@@ -418,7 +423,7 @@ class BlockingChannel:
         self._sock, self._session = sock, session
 
 
-def _read_preface(sock: socket.socket, session: Session) -> Attempt:
+def _read_preface(sock: socket.socket, session: Session) -> Steps:
     """Give the server's first bytes to the session. Raise NoPreface."""
     try:
         data = yield from dial.when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))

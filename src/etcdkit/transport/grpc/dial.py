@@ -6,12 +6,13 @@ import errno
 import os
 import socket
 from collections.abc import Callable, Generator
+from contextlib import suppress
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.client_call import Address
-    from etcdkit.transport.grpc.race import Attempt, Wait
+    from etcdkit.transport.grpc.race import Steps, Wait
 
 Result = TypeVar("Result")
 
@@ -27,15 +28,47 @@ class NoPreface(OSError):
     """The connection was made, but ended before the server's first bytes. Without a cause: the server closed it."""
 
 
-def resolve(address: Address) -> list[tuple[int, Any]]:
+def resolve(address: Address) -> Generator[Wait, None, list[tuple[int, Any]]]:
     """Return family and socket address of each place where the server may be. Raise OSError, UnicodeError."""
     if address.unix_path:
         return [(socket.AF_UNIX, address.unix_path)]
-    found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-    return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
+
+    def look_up() -> list[tuple[int, Any]]:
+        found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+        return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
+
+    is_numeric = ":" in address.host or address.host.replace(".", "").isdecimal()
+    return look_up() if is_numeric else (yield from _in_thread(look_up))
 
 
-def connect(sock: socket.socket, place: Any) -> Attempt:
+def _in_thread(work: Callable[[], Result]) -> Generator[Wait, None, Result]:
+    """Run a call that has no timeout and cannot be cancelled. If nobody waits any more, it ends by itself."""
+    import threading
+
+    results: list[Result] = []
+    errors: list[Exception] = []
+    reader, writer = socket.socketpair()
+
+    def run() -> None:
+        with writer, suppress(OSError):  # the reader is closed
+            try:
+                results.append(work())
+            except Exception as error:
+                errors.append(error)
+            writer.shutdown(socket.SHUT_WR)  # closing is not enough: a forked process may have a copy
+
+    with reader:
+        try:
+            threading.Thread(target=run, name="name look-up", daemon=True).start()
+        except RuntimeError:  # no thread can start, for example in an `atexit` function
+            run()
+        yield reader, EVENT_READ
+    if errors:
+        raise errors[0]
+    return results[0]
+
+
+def connect(sock: socket.socket, place: Any) -> Steps:
     """Connect a new socket."""
     sock.setblocking(False)
     number = sock.connect_ex(place)
@@ -60,12 +93,6 @@ def when_ready(sock: socket.socket, step: Callable[[], Result]) -> Generator[Wai
         yield sock, event
 
 
-def failed(error: Exception) -> Attempt:
-    """Return an attempt that fails at once."""
-    yield from ()
-    raise error
-
-
-def succeeded() -> Attempt:
+def succeeded() -> Steps:
     """Return an attempt that succeeds at once."""
     yield from ()

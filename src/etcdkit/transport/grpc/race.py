@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import selectors
 import socket
+from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from math import inf
 from time import monotonic
@@ -21,7 +22,9 @@ CHECK_SECONDS: Final = 0.2
 Owner = TypeVar("Owner")
 Wait = tuple[socket.socket, int]  # a socket, and the event of `selectors` that the attempt waits for
 # It ends when it is connected, or raises OSError or UnicodeError. If it is closed before, it closes its socket.
-Attempt = Generator[Wait, None, None]
+Steps = Generator[Wait, None, None]
+# The look-up of a name does not connect: it returns the attempts for its addresses, which are started next.
+Attempt = Generator[Wait, None, list[Steps] | None]
 
 
 class Race(Generic[Owner]):
@@ -31,6 +34,7 @@ class Race(Generic[Owner]):
         self._seconds_each = seconds_each
         self._stagger_seconds = stagger_seconds
         self._running: dict[Attempt, tuple[Owner, Wait, float]] = {}  # with its time limit; in the order of starts
+        self._found: deque[tuple[Owner, Attempt]] = deque()  # from look-ups; not started yet
         self._next_at = 0.0
         # Why owners have lost. An attempt that was overtaken by a later one has a TimeoutError.
         self.failures: dict[Owner, Exception] = {}
@@ -60,7 +64,7 @@ class Race(Generic[Owner]):
         """Return the next attempt, if it is due."""
         if not self._next_at <= monotonic() < deadline:
             return []
-        entry = next(attempts, None)  # which may take long: it looks up a name
+        entry = self._found.popleft() if self._found else next(attempts, None)
         now = monotonic()
         self._next_at = inf if entry is None else now + self._stagger_seconds
         return [] if entry is None else [(entry[1], entry[0], min(now + self._seconds_each, deadline), False)]
@@ -85,7 +89,12 @@ class Race(Generic[Owner]):
         """Let an attempt take one step; return whether it has won."""
         try:
             self._running[attempt] = owner, attempt.throw(TimeoutError()) if is_late else next(attempt), limit
-        except StopIteration:
+        except StopIteration as end:
+            if end.value is not None:
+                self._running.pop(attempt, None)
+                self._found.extend((owner, found) for found in end.value)
+                self._next_at = 0.0
+                return False
             for earlier, (slow, _, _) in self._running.items():
                 if earlier is attempt:
                     break

@@ -148,6 +148,38 @@ def test_a_silent_first_address_of_a_name_is_overtaken(run, member, monkeypatch)
     assert well.requests == 1
 
 
+def test_a_name_whose_look_up_hangs_is_overtaken_and_times_out(run, member, monkeypatch):
+    well, over, ended = member(), threading.Event(), []
+    look_up = socket.getaddrinfo
+
+    def hanging(host, *more, **named):
+        if host != "hangs.test":
+            return look_up(host, *more, **named)
+        ended.append(over.wait(PATIENCE_SECONDS))
+        raise socket.gaierror(socket.EAI_AGAIN, "no answer")
+
+    def check(client):
+        assert not ended
+        over.set()
+
+    monkeypatch.setattr(socket, "getaddrinfo", hanging)
+    with pytest.raises(EtcdError, match="deadline exceeded"), RpcClient(["hangs.test:1"], command_timeout=0.1) as alone:
+        get(alone)
+    run(["hangs.test:1", well], put, check)
+    assert well.requests == 1
+
+
+def test_a_name_is_looked_up_where_no_thread_can_start(member, monkeypatch):
+    def refuse(thread):
+        raise RuntimeError("can't create new thread at interpreter shutdown")
+
+    well = member()
+    monkeypatch.setattr(threading.Thread, "start", refuse)
+    with RpcClient([f"localhost:{well.listener.port}"], command_timeout=PATIENCE_SECONDS) as client:
+        put(client)
+    assert well.requests == 1
+
+
 @pytest.mark.parametrize("code", [UNAVAILABLE, FAILED_PRECONDITION])
 def test_a_write_goes_from_a_learner_to_a_voter(run, member, code, caplog):
     learner, voter = member(*[NotSupportedForLearner(code=code)] * 9), member()
