@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 
@@ -22,8 +23,14 @@ def default_context(ca: str = "") -> ssl.SSLContext:
 
 def load_certificate(context: ssl.SSLContext, cert: str, key: str) -> None:
     """Load the client's certificate; without `key`, the key is in the same file. Raise OSError."""
+
+    def refuse() -> bytes:
+        raise OSError(f"{key or cert} is protected by a password: give a copy without one (openssl pkey -in ...)")
+
+    # OpenSSL asks for a password. Without a terminal it would wait for the program's own input, and consume it.
+    has_terminal = sys.stdin is not None and not sys.stdin.closed and sys.stdin.isatty()
     with _naming(cert, key), normalized_file(cert) as cert_path, normalized_file(key or cert) as key_path:
-        context.load_cert_chain(cert_path, key_path)
+        context.load_cert_chain(cert_path, key_path, None if has_terminal else refuse)
 
 
 @contextmanager
