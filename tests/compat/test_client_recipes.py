@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import logging
+import socket
 
 import pytest
 
-from etcdkit import Client, Closed, Compacted, Conflict, LeaseLost, LeaseNotFound, Unreachable, delete, put
+from etcdkit import AsyncClient, Client, Closed, Compacted, Conflict, LeaseLost, LeaseNotFound, Unreachable, delete, put
+from etcdkit.client.rpc import method
 from etcdkit.testing import EtcdServer
 from tests.client_halves import (
     HALVES,
@@ -187,6 +190,47 @@ async def test_each_block_of_a_shared_semaphore_ends_its_own_slot(client):
         assert await done(client.txn().when(semaphore.is_held).commit())
 
 
+def in_block(thing):
+    with thing as entered:
+        yield entered
+
+
+def test_blocks_of_a_semaphore_end_in_any_order(other):
+    semaphore = other.semaphore("slots", 3, ttl=TTL)
+    blocks = [in_block(semaphore) for _ in range(3)]
+    slots = [next(each) for each in blocks]
+    next(blocks[1], None)
+    assert [bool(other.txn().when(slot.is_held).commit()) for slot in slots] == [True, False, True]
+    for each in blocks:
+        each.close()
+
+
+def test_a_thread_of_a_pool_waits_for_the_block_that_it_entered_for_another_request(other, monkeypatch):
+    lock = other.lock("job", ttl=TTL)
+    first, second = in_block(lock), in_block(lock)
+    contextvars.Context().run(next, first)
+    revision, take = lock.revision, lock._turns.take
+    monkeypatch.setattr(lock._turns, "take", lambda seconds: first.close() or take(seconds))
+    assert contextvars.Context().run(next, second).revision > revision
+    second.close()
+
+
+@pytest.mark.parametrize("half", [AsyncClient])
+@in_loop
+async def test_a_lock_is_released_however_often_its_holder_is_cancelled(client):
+    lock = client.lock("job", ttl=TTL)
+
+    async def hold():
+        async with lock:
+            await asyncio.Event().wait()
+
+    holder = asyncio.create_task(hold())
+    await until(lock.locked)
+    while holder.cancel():  # as anyio does
+        await asyncio.sleep(0)
+    await until_count(client, "job/", 0)
+
+
 @in_loop
 async def test_a_waiter_whose_place_was_deleted_gets_no_slot(client):
     async with block(client.semaphore("slots", 1, ttl=TTL)):
@@ -234,6 +278,16 @@ async def test_an_update_that_always_conflicts_ends(client, other, half, monkeyp
     with pytest.raises(Conflict):
         await done(client.update("a", lambda old: str(other.put("a", "theirs"))))
     assert other.get("a").version == 3
+
+
+def test_an_update_whose_time_is_over_sends_no_write(other, monkeypatch):
+    def slow(old):
+        monkeypatch.setattr("etcdkit.client.deadlines.monotonic", lambda: float("inf"))
+        return "1"
+
+    with pytest.raises(Conflict, match="timeout"):
+        other.update("a", slow, timeout=PATIENCE_SECONDS)
+    assert other.get("a") is None
 
 
 def as_function(half, work):
@@ -374,6 +428,30 @@ async def test_waiting_takers_get_one_job_each(client):
     assert sorted(await asyncio.gather(*takers)) == ["a", "b", "c"]
 
 
+@pytest.mark.parametrize("is_carried_out", [False, True])
+def test_a_job_never_leaves_the_queue_without_the_writes_of_a_failed_finish(other, monkeypatch, is_carried_out):
+    queue, call = other.queue("jobs", ttl=TTL), other.call
+
+    def fail(target, request, **options):
+        if target is not method.KV_TXN:
+            return call(target, request, **options)
+        monkeypatch.undo()
+        if is_carried_out:
+            call(target, request, **options)
+        raise Unreachable
+
+    queue.put("work")
+    with queue.take() as job:
+        monkeypatch.setattr(other, "call", fail)
+        with pytest.raises(Unreachable):
+            job.finish(put("result", "1"))
+        if is_carried_out:
+            with pytest.raises(LeaseLost, match="was carried out"):
+                job.finish(put("result", "2"))
+    assert (queue.count(), other.count("result")) == ((0, 1) if is_carried_out else (1, 0))
+    assert other.count("jobs/taken/") == 0
+
+
 @in_loop
 async def test_the_job_of_a_lost_taker_is_given_back_and_finished_once(client, other):
     queue = client.queue("jobs", ttl=TTL)
@@ -425,6 +503,19 @@ async def test_a_watch_goes_on_from_its_revision_without_a_gap(client):
     async with block(client.watch(prefix="", since=changes.revision + 1)) as changes:
         seen = [((await done(changes.read())).kv.name, changes.revision) for _ in range(4)]
     assert seen == [("a", first), ("b", both - 1), ("c", both), ("d", last)]
+
+
+@in_loop
+async def test_a_watch_can_be_polled(client):
+    async def has_change():
+        try:
+            return (await done(watch.read(0))).kv.text == "1"
+        except TimeoutError:
+            return False
+
+    async with block(client.watch("a")) as watch:
+        await done(client.put("a", "1"))
+        await until(has_change)
 
 
 @in_loop
@@ -565,3 +656,21 @@ def test_a_call_has_its_own_timeout(mortal):
 
     for half in HALVES.values():
         asyncio.run(scenario(half(mortal.endpoint, timeout=None)))
+
+
+@pytest.mark.parametrize("step", ["sendall", "recv"])
+def test_a_call_that_a_signal_interrupts_harms_no_value_and_no_later_call(other, monkeypatch, step):
+    value, real = b"v" * 1000, getattr(socket.socket, step)
+
+    def interrupted(sock, wanted):
+        monkeypatch.undo()
+        real(sock, wanted[:-1] if step == "sendall" else 1)
+        raise KeyboardInterrupt
+
+    other.put("a", value)
+    monkeypatch.setattr("etcdkit.client.rpc.pool.Connection._notice_loss", lambda *_: None)
+    monkeypatch.setattr(socket.socket, step, interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        other.put("a", value)
+    other.put("b", "1")
+    assert other.get("a").value == value

@@ -32,7 +32,7 @@ class Closed(EtcdError):
 
 
 class Conflict(EtcdError):
-    """`update` or `transact` gave up: other writers came first each time. Nothing was written."""
+    """`update` or `transact` gave up: other writers came first each time, or the time is over. Nothing was written."""
 
     code = ABORTED
     text = "the keys were changed by others at each attempt"

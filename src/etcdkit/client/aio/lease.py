@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, shielded
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
@@ -84,19 +85,19 @@ class AsyncLease:
             return
         try:
             if not renewing.home.is_forked:  # a forked process leaves the lease to its parent
-                await self._end(renewing)
+                await shielded(partial(self._end, renewing, self.id, self.lost))
         finally:
             self._in_block.release()
 
-    async def _end(self, renewing: AsyncBackground) -> None:
-        await renewing.stop(self.lost.set if self._is_revoked else None)
+    async def _end(self, renewing: AsyncBackground, number: int, lost: AsyncFlag) -> None:
+        await renewing.stop(lost.set if self._is_revoked else None)
         if not self._is_revoked:
             return
-        self.lost.set()
-        seconds = self.lost.expires_at - monotonic()
+        lost.set()
+        seconds = lost.expires_at - monotonic()
         if seconds > 0:
             with suppress(EtcdError):  # it ends by itself
-                await self._client.rpc.lease.revoke(self.id, timeout=seconds)
+                await self._client.rpc.lease.revoke(number, timeout=seconds)
 
     async def _renew(self, stopping: AsyncFlag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import weakref
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from math import inf
 from time import monotonic
@@ -26,6 +26,8 @@ Clients = dict[tuple[str, ...], AsyncRpcClient]
 Value = TypeVar("Value")
 # What a user's function returns.
 AsyncOutcome: TypeAlias = Awaitable[Value] | Value
+# An event loop has only weak references to its tasks.
+_SHIELDED: set[asyncio.Task[None]] = set()
 
 
 class AsyncConnections:
@@ -202,6 +204,14 @@ def current_caller() -> object:
 async def resolve(outcome: AsyncOutcome[Value]) -> Value:
     """Return the result of a user's function, which may be a coroutine function."""
     return await outcome if isinstance(outcome, Awaitable) else outcome
+
+
+async def shielded(work: Callable[[], Coroutine[None, None, None]]) -> None:
+    """Run clean-up work to its end, also if the caller is cancelled. anyio cancels each `await` of an ending block."""
+    task = asyncio.create_task(work())
+    _SHIELDED.add(task)
+    task.add_done_callback(_SHIELDED.discard)
+    await asyncio.shield(task)
 
 
 async def sleep(seconds: float) -> None:

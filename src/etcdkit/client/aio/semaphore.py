@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from typing import TYPE_CHECKING
 
@@ -32,6 +33,7 @@ class AsyncSlot(AsyncHold):
         self._calls = AsyncWaitingCalls(client, self._lease, timeout)
         self._caller = current_caller()
         self._pid = os.getpid()
+        self._frame: object = None  # of the function whose `with` has taken it
 
     async def _take(self) -> tuple[bytes, int]:
         queue = Queue(self._calls, self._name)
@@ -89,10 +91,13 @@ class AsyncSemaphore:
     async def __aenter__(self) -> AsyncSlot:
         if self._timeout is None and len(_own(self._of_blocks)) >= self._limit:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
-        return await self._take(self._of_blocks, self._timeout)
+        slot = await self._take(self._of_blocks, self._timeout)
+        slot._frame = sys._getframe(1)
+        return slot
 
     async def __aexit__(self, *exc_info: object) -> None:
-        await self._give(self._of_blocks)
+        # Only the frame tells which block ends: those of generators end in any order, and in any thread.
+        await self._give(self._of_blocks, sys._getframe(1))
 
     async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
@@ -130,11 +135,13 @@ class AsyncSemaphore:
             slots.append(slot)
         return slot
 
-    async def _give(self, slots: list[AsyncSlot]) -> None:
-        """End the caller's newest slot; if it has none, because another thread or task took it, the oldest."""
+    async def _give(self, slots: list[AsyncSlot], frame: object = None) -> None:
+        """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
         with self._guard:
             if not slots:
                 raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
-            slot = next(reversed(_own(slots)), slots[0])
+            of_frame = [slot for slot in slots if frame is not None and slot._frame is frame]
+            slot = next(reversed(of_frame or _own(slots)), slots[0])
             slots.remove(slot)
+            slot._frame = None
         await slot._end()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.aio.runtime import AsyncHome, read_watch
@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
     from etcdkit.client.space import Space
     from etcdkit.pb import rpc_pb2 as rpc
+
+# With no time at all the connection would not be read, and `read(0)` would never find a change.
+READ_SECONDS_MIN: Final = 0.001
 
 
 class AsyncWatch:
@@ -113,7 +116,7 @@ class AsyncWatch:
         if self._end is not None:
             raise self._end
         try:
-            response = await read_watch(self._watcher, seconds)
+            response = await read_watch(self._watcher, None if seconds is None else max(seconds, READ_SECONDS_MIN))
         except TimeoutError:
             self._note_start()
             raise

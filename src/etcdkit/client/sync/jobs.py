@@ -32,6 +32,7 @@ TAKEN: Final = b"taken/"
 # A taker tries so many free jobs before it reads the queue again: others try the same ones.
 CANDIDATES: Final = 16
 GIVEN_BACK_TEXT: Final = "the job was given back before it was finished: another worker may do it, too"
+DOUBT_TEXT: Final = "the job is not held any more: the finish() that failed was carried out, or the job was given back"
 
 
 class Job(Hold):
@@ -57,6 +58,7 @@ class Job(Hold):
         self._id = b""
         self._value = b""
         self._is_finished = False
+        self._has_failed = False  # a call of `finish` has raised before it knew whether the job is held
 
     @property
     def value(self) -> bytes:
@@ -90,7 +92,8 @@ class Job(Hold):
 
     def __exit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         try:
-            if kind is None and not self._is_finished and self._pid == os.getpid():
+            # After a failed `finish` the job must not leave the queue without the writes that belong to it.
+            if kind is None and not (self._is_finished or self._has_failed) and self._pid == os.getpid():
                 self.finish()
         finally:
             self._end()
@@ -104,16 +107,21 @@ class Job(Hold):
             job.finish(put("results/cat.png", "resized"))
         ```
 
-        What is written in this way is written once for each job, however often the job was taken.
+        What is written in this way is written once for each job, however often the job was taken. After another
+        error it may be called again; otherwise the end of the block gives the job back.
         """
         is_held = self.is_held
         if self._is_finished:
             raise RuntimeError("the job is finished already: give all operations to one call of finish()")
         removal = delete(self._prefix + JOBS + self._id), delete(self._prefix + TAKEN + self._id)
         self._deletes_key = True
-        result = self._client.txn().when(is_held).then(*operations, *removal).commit()
+        try:
+            result = self._client.txn().when(is_held).then(*operations, *removal).commit()
+        except BaseException:
+            self._has_failed = True
+            raise
         if not result:
-            raise LeaseLost(GIVEN_BACK_TEXT)
+            raise LeaseLost(DOUBT_TEXT if self._has_failed else GIVEN_BACK_TEXT)
         self._is_finished = True
         self.lost.set()
         del result.results[len(operations) :]

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
@@ -12,7 +13,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
-from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.runtime import Background, Flag, shielded
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -85,19 +86,19 @@ class Lease:
             return
         try:
             if not renewing.home.is_forked:  # a forked process leaves the lease to its parent
-                self._end(renewing)
+                shielded(partial(self._end, renewing, self.id, self.lost))
         finally:
             self._in_block.release()
 
-    def _end(self, renewing: Background) -> None:
-        renewing.stop(self.lost.set if self._is_revoked else None)
+    def _end(self, renewing: Background, number: int, lost: Flag) -> None:
+        renewing.stop(lost.set if self._is_revoked else None)
         if not self._is_revoked:
             return
-        self.lost.set()
-        seconds = self.lost.expires_at - monotonic()
+        lost.set()
+        seconds = lost.expires_at - monotonic()
         if seconds > 0:
             with suppress(EtcdError):  # it ends by itself
-                self._client.rpc.lease.revoke(self.id, timeout=seconds)
+                self._client.rpc.lease.revoke(number, timeout=seconds)
 
     def _renew(self, stopping: Flag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""

@@ -9,6 +9,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
 from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Annotated, BinaryIO, Final, TypeVar
@@ -28,6 +29,7 @@ STOP_SECONDS: Final = 1.0
 Value = TypeVar("Value")
 # What a user's function returns.
 Outcome = Annotated[Value, "never awaitable"]
+_CALLER: ContextVar[tuple[threading.Thread, object]] = ContextVar("caller")
 
 
 class _Clients:
@@ -207,7 +209,7 @@ class Background:
 
     @property
     def is_caller(self) -> bool:
-        return current_caller() is self._thread
+        return threading.current_thread() is self._thread
 
     def stop(self, wake: Callable[[], None] | None = None) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
@@ -221,8 +223,16 @@ class Background:
 
 
 def current_caller() -> object:
-    """Return the thread that calls."""
-    return threading.current_thread()
+    """Return an object that stands for the calling thread in its present context.
+
+    A thread of a pool may enter a block for one request, and then work for another one: FastAPI runs dependencies in
+    this way. Each piece of work has a context of its own.
+    """
+    caller = _CALLER.get(None)
+    if caller is None or caller[0] is not threading.current_thread():
+        caller = threading.current_thread(), object()
+        _CALLER.set(caller)
+    return caller
 
 
 def resolve(outcome: Outcome[Value]) -> Value:
@@ -231,6 +241,11 @@ def resolve(outcome: Outcome[Value]) -> Value:
         outcome.close()
         raise TypeError("Client cannot run a coroutine function: give it a plain function, or use AsyncClient")
     return outcome
+
+
+def shielded(work: Callable[[], None]) -> None:
+    """Run clean-up work. Nothing cancels a thread."""
+    work()
 
 
 def sleep(seconds: float) -> None:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from typing import TYPE_CHECKING
 
@@ -33,6 +34,7 @@ class Slot(Hold):
         self._calls = WaitingCalls(client, self._lease, timeout)
         self._caller = current_caller()
         self._pid = os.getpid()
+        self._frame: object = None  # of the function whose `with` has taken it
 
     def _take(self) -> tuple[bytes, int]:
         queue = Queue(self._calls, self._name)
@@ -88,10 +90,13 @@ class Semaphore:
     def __enter__(self) -> Slot:
         if self._timeout is None and len(_own(self._of_blocks)) >= self._limit:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
-        return self._take(self._of_blocks, self._timeout)
+        slot = self._take(self._of_blocks, self._timeout)
+        slot._frame = sys._getframe(1)
+        return slot
 
     def __exit__(self, *exc_info: object) -> None:
-        self._give(self._of_blocks)
+        # Only the frame tells which block ends: those of generators end in any order, and in any thread.
+        self._give(self._of_blocks, sys._getframe(1))
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Wait for a slot; return whether it was taken. Without `timeout`, that of `client.semaphore` applies.
@@ -129,11 +134,13 @@ class Semaphore:
             slots.append(slot)
         return slot
 
-    def _give(self, slots: list[Slot]) -> None:
-        """End the caller's newest slot; if it has none, because another thread or task took it, the oldest."""
+    def _give(self, slots: list[Slot], frame: object = None) -> None:
+        """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
         with self._guard:
             if not slots:
                 raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
-            slot = next(reversed(_own(slots)), slots[0])
+            of_frame = [slot for slot in slots if frame is not None and slot._frame is frame]
+            slot = next(reversed(of_frame or _own(slots)), slots[0])
             slots.remove(slot)
+            slot._frame = None
         slot._end()

@@ -43,14 +43,17 @@ class Attempts:
 
     @property
     def timeout(self) -> float | None:
-        """For the next request."""
-        return USE_DEFAULT if self._has_default else seconds_until(self._deadline)
+        """For the next request. Raise Conflict if no time is left: a write that is not sent leaves no doubt."""
+        seconds = USE_DEFAULT if self._has_default else seconds_until(self._deadline)
+        if seconds == 0:
+            raise Conflict if self._conflicts else Conflict("the timeout was over before anything was written")
+        return seconds
 
     def pause(self) -> None:
         """Wait after a conflict. Raise Conflict if there shall be no further attempt."""
         self._conflicts += 1
         sleep(random() * min(self._conflicts * PAUSE_SECONDS_STEP, PAUSE_SECONDS_MAX))
-        if self._conflicts >= ATTEMPTS_MAX or seconds_until(self._deadline) == 0:
+        if self._conflicts >= ATTEMPTS_MAX:
             raise Conflict
 
 

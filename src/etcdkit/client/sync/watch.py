@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.deadlines import deadline_after, seconds_until
@@ -20,6 +20,9 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.watch import Watcher
     from etcdkit.client.space import Space
     from etcdkit.pb import rpc_pb2 as rpc
+
+# With no time at all the connection would not be read, and `read(0)` would never find a change.
+READ_SECONDS_MIN: Final = 0.001
 
 
 class Watch:
@@ -114,7 +117,7 @@ class Watch:
         if self._end is not None:
             raise self._end
         try:
-            response = read_watch(self._watcher, seconds)
+            response = read_watch(self._watcher, None if seconds is None else max(seconds, READ_SECONDS_MIN))
         except TimeoutError:
             self._note_start()
             raise
