@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from etcdkit.embed.settings.flag_table import LOG_ROTATION_DEFAULT
 from etcdkit.server.settings import NAME_DEFAULT, ServerSettings, usual
@@ -41,6 +41,9 @@ V2_SKIP_CHECK: Final = "write-only-skip-check"
 
 # Upstream's rafthttp.DefaultConnReadTimeout and -WriteTimeout: a shorter timeout than that of the peers is useless.
 RAFT_TIMEOUT_SECONDS_MIN: Final = 5.0
+
+# The default of a field whose value `__post_init__` decides.
+_NOT_GIVEN: Final[Any] = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,8 +97,8 @@ class Config(ServerSettings):
     discovery_password: str = ""
     auto_compaction_retention: str = "0"
     auto_compaction_mode: str = "periodic"
-    enable_v2: bool = True
-    is_enable_v2_given: bool = False  # Whether the user has set it: unlike in etcd, it is on by default.
+    enable_v2: bool = _NOT_GIVEN  # Unlike in etcd, it is on by default.
+    is_enable_v2_given: bool = _NOT_GIVEN  # Whether the user has set it; that follows from `enable_v2`.
     enable_v2v3: str = ""
     v2_deprecation: str = V2_NOT_YET
 
@@ -168,6 +171,12 @@ class Config(ServerSettings):
     # Unsafe
     force_new_cluster: bool = False
     unsafe_no_fsync: bool = False
+
+    def __post_init__(self) -> None:
+        if self.is_enable_v2_given is _NOT_GIVEN:
+            object.__setattr__(self, "is_enable_v2_given", self.enable_v2 is not _NOT_GIVEN)
+        if self.enable_v2 is _NOT_GIVEN:
+            object.__setattr__(self, "enable_v2", True)
 
     @property
     def data_path(self) -> Path:

@@ -59,7 +59,7 @@ def _config_of(parsed: ParsedServerFlags) -> Config:
     changes: dict[str, Any] = {
         BY_NAME[name].config_field: parsed.values[name] for name in names if name not in COMMAND_FLAGS
     }
-    return dataclasses.replace(Config(), is_enable_v2_given="enable-v2" in parsed.values, **changes)
+    return Config(**changes)
 
 
 def with_default_cluster(config: Config) -> tuple[Config, str]:
