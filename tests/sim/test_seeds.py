@@ -71,3 +71,7 @@ def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
 
 def test_a_new_member_that_a_slow_leader_does_not_know_yet_is_no_stranger() -> None:
     assert run_seed(8010).fault == ""
+
+
+def test_a_member_that_has_not_compacted_an_empty_store_yet_is_not_called_corrupt():
+    assert run_seed(135).fault == ""

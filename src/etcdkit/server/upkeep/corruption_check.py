@@ -101,7 +101,7 @@ class CorruptionChecks:
             if text:
                 log_warn(self._log, text, **fields, error=str(peer.error))
             return False
-        if theirs.hash == own.hash:
+        if own.agrees_with(theirs.hash):
             return False
         fields |= {
             "remote_peer_revision": theirs.revision,
@@ -173,7 +173,7 @@ class CorruptionChecks:
                 follower_compact_revision=theirs.compact_revision,
                 follower_peer_id=name,
             )
-        if theirs.compact_revision == before.compact_revision and theirs.hash != before.hash:
+        if theirs.compact_revision == before.compact_revision and not before.agrees_with(theirs.hash):
             count += 1
             log_warn(
                 self._log,
@@ -239,7 +239,7 @@ class CorruptionChecks:
             theirs = peer.answer
             if theirs is not None and theirs.compact_revision == own.compact_revision:
                 answered += 1
-                by_hash.setdefault(theirs.hash, []).append(peer.member_id)
+                by_hash.setdefault(own.hash if own.agrees_with(theirs.hash) else theirs.hash, []).append(peer.member_id)
                 continue
             log_warn(
                 self._log,

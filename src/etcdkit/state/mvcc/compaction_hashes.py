@@ -9,6 +9,7 @@ exists at R: then no older record counts. Members up to 3.5.15 count them, but t
 
 Rules
   * While a hash is due, nothing is removed: it needs all of (P, R].
+  * A member that has not applied the compaction yet answers with the hash from before it: checks accept both.
   * A compaction that a restart resumes has no hash: part of it may be removed already. Upstream skips it too.
 
 Upstream: mvcc/hash.go, mvcc/kvstore_compaction.go.
@@ -21,7 +22,7 @@ from collections.abc import Generator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_history
+from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_around_compaction
 from etcdkit.storage.backend.jobs import JobError
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ class CompactionHashes:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._due: deque[tuple[int, int]] = deque()  # (revision, previous). Invariant: at most DUE_MAX, ascending.
-        self._steps: Generator[None, None, int] | None = None  # of the oldest that is due
+        self._steps: Generator[None, None, tuple[int, int]] | None = None  # of the oldest that is due
         self._kept: deque[KvHash] = deque(maxlen=KEPT_MAX)  # Invariant: ascending.
 
     def schedule(self, revision: int, previous: int) -> None:
@@ -56,9 +57,7 @@ class CompactionHashes:
         """Run one slice of the oldest hash that is due."""
         revision, previous = self._due[0]
         if self._steps is None:
-            self._steps = hash_history(
-                self._store, revision, compacted=previous, live_at=revision, slice_records=SLICE_RECORDS
-            )
+            self._steps = hash_around_compaction(self._store, revision, previous, SLICE_RECORDS)
         try:
             next(self._steps)
         except JobError:  # too many read transactions are open: this compaction has no hash, as after a restart
@@ -67,10 +66,14 @@ class CompactionHashes:
         except StopIteration as done:
             self._steps = None
             self._due.popleft()
-            value: int = done.value
+            before, after = done.value
             self._kept.append(
                 KvHash(
-                    hash=value, hash_revision=revision, compact_revision=previous, revision=self._store.current_revision
+                    hash=after,
+                    hash_revision=revision,
+                    compact_revision=previous,
+                    revision=self._store.current_revision,
+                    other_hash=before,
                 )
             )
 

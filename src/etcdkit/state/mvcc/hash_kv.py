@@ -50,6 +50,12 @@ class KvHash:
     hash_revision: int  # Everything up to here was hashed
     compact_revision: int
     revision: int  # The newest revision when the hash was begun
+    # If no key exists at `hash_revision`, the hash changes with a compaction at it. Then this is the other value.
+    other_hash: int | None = None
+
+    def agrees_with(self, value: int) -> bool:
+        """Return whether a member with the same history may answer with this hash."""
+        return value in (self.hash, self.other_hash)
 
 
 def hash_steps(store: Store, revision: int, slice_records: int) -> Generator[None, None, KvHash]:
@@ -64,15 +70,27 @@ def hash_steps(store: Store, revision: int, slice_records: int) -> Generator[Non
         raise Compacted
     if asked > current:
         raise FutureRev
-    last = live_at = max(asked, 0)
-    if compacted > 0 and not (yield from _exists_any(store, bound_after(last))):
-        live_at = compacted
-    value = yield from hash_history(store, last, compacted=compacted, live_at=live_at, slice_records=slice_records)
+    value, other = yield from hash_around_compaction(store, max(asked, 0), compacted, slice_records)
     store.check_not_compacted(compacted)  # a leader's snapshot may have replaced the history
-    return KvHash(hash=value, hash_revision=asked, compact_revision=compacted, revision=current)
+    return KvHash(hash=value, hash_revision=asked, compact_revision=compacted, revision=current, other_hash=other)
 
 
-def hash_history(
+def hash_around_compaction(
+    store: Store, revision: int, compacted: int, slice_records: int
+) -> Generator[None, None, tuple[int, int]]:
+    """Return the hash up to `revision` as etcd gives it before a compaction at that revision, and after one."""
+    after = yield from _hash_history(
+        store, revision, compacted=compacted, live_at=revision, slice_records=slice_records
+    )
+    if compacted <= 0 or (yield from _exists_any(store, bound_after(revision))):
+        return after, after
+    before = yield from _hash_history(
+        store, revision, compacted=compacted, live_at=compacted, slice_records=slice_records
+    )
+    return before, after
+
+
+def _hash_history(
     store: Store, revision: int, *, compacted: int, live_at: int, slice_records: int
 ) -> Generator[None, None, int]:
     """Return the hash up to `revision`. Of the records up to `compacted`, the puts in force at `live_at` count."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 
 import pytest
 
@@ -254,3 +255,17 @@ def test_alone_there_is_nothing_to_compare() -> None:
     cluster = compactions(at=(9, 7))
 
     assert (cluster.asked, cluster.accused) == ([9, 7], [])
+
+
+@pytest.mark.parametrize("check", ["check_compactions", "check_periodically"])
+def test_a_member_on_the_other_side_of_a_compaction_is_not_accused(check):
+    cluster = Cluster()
+    cluster.own = cluster.compactions = [replace(own(), other_hash=333)]
+    cluster.peers[10] = [peer(2), peer(3, 333), peer(4, WRONG)]
+    run(getattr(cluster.checks, check)())
+
+    assert len(cluster.accused) == 1 and 3 not in cluster.accused
+    cluster.peers[10].pop()
+    cluster.checks._newest_checked = 0
+    run(getattr(cluster.checks, check)())
+    assert len(cluster.accused) == 1

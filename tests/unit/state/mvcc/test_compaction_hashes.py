@@ -140,3 +140,19 @@ def test_if_no_key_is_left_no_older_record_counts(tmp_path: Path) -> None:
         finish_compaction(store)
 
         assert store.hash_kv(4).hash == 842926332
+
+
+def test_without_keys_the_hashes_before_and_after_a_compaction_agree(tmp_path):
+    with open_store(tmp_path) as store:
+        store.are_compactions_hashed = True
+        store.put(b"a", b"1")
+        store.compact(store.put(b"b", b"1").revision)
+        store.apply_delete_range(DeleteRangeRequest(key=b"\0", range_end=b"\0"))
+        before = store.hash_kv(4)
+        store.compact(4)
+        finish_compaction(store)
+        after = store.hash_kv(4)
+
+        assert before.hash != after.hash
+        assert before.agrees_with(after.hash) and after.agrees_with(before.hash)
+        assert not after.agrees_with(after.hash + 1)
