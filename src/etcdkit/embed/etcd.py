@@ -38,7 +38,7 @@ from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
-from etcdkit.embed.v2_api import warn_of_open_v2
+from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server

@@ -11,14 +11,14 @@ from starlette.routing import BaseRoute
 from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.app import v2_routes
 from etcdkit.api.v2.auth import AuthHandler
-from etcdkit.api.v2.auth_store import ENABLED, AuthStoreV2
+from etcdkit.api.v2.auth_store import AuthStoreV2
 from etcdkit.api.v2.keys import KeysHandler
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
-from etcdkit.base.log import log_warn
-from etcdkit.embed.settings.config import V2_NOT_YET, Config
+from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.urls import read_urls
+from etcdkit.embed.v2_guard import is_open_unasked, is_v2_served
 from etcdkit.server.server import Server
 from etcdkit.state.v2store.user_content import has_keys
 
@@ -32,7 +32,7 @@ class V2Api(NamedTuple):
 
 def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V2Api:
     """Return the API. It is empty from --v2-deprecation=write-only on: 3.5 refuses to start with both."""
-    if not _is_served(config):
+    if not is_v2_served(config):
         return V2Api()
     v2store = server.state.v2store
     auth = AuthStoreV2(server.v2_keys, v2store, server.passwords, server.log)
@@ -40,7 +40,7 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V
         auth,
         server.log,
         are_names_users=config.client_cert_auth,
-        is_read_only=lambda: _is_open_unasked(server, config) and not has_keys(v2store),
+        is_read_only=lambda: is_open_unasked(server, config) and not has_keys(v2store),
     )
     members = MembersHandler(
         server.membership,
@@ -53,24 +53,3 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V
     stats = StatsHandler(server.raft, server.membership, v2store, server.peers.network, leader_since, time.time_ns)
     keys = KeysHandler(server.v2_keys, access, server.cluster_id)
     return V2Api(v2_routes(keys, members, stats, AuthHandler(auth, access, server.cluster_id)), keys)
-
-
-def warn_of_open_v2(server: Server, config: Config) -> None:
-    """Warn if the v2 API takes anonymous writes although v3 authentication is on. Call it after the replay."""
-    if _is_served(config) and _is_open_unasked(server, config) and has_keys(server.state.v2store):
-        log_warn(
-            server.log,
-            "v3 authentication does not protect the v2 API, which has keys and takes anonymous writes; "
-            "turn on v2 authentication, or start the member with --enable-v2=false; --enable-v2=true ends this warning",
-        )
-
-
-def _is_served(config: Config) -> bool:
-    return config.enable_v2 and config.v2_deprecation == V2_NOT_YET
-
-
-def _is_open_unasked(server: Server, config: Config) -> bool:
-    """Return whether only v3 has authentication, and etcd with the same flags would serve no v2 API."""
-    if not server.auth.is_enabled or config.is_enable_v2_given:
-        return False
-    return server.state.v2store.find_value(ENABLED) != "true"

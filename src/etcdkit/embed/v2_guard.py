@@ -1,0 +1,32 @@
+"""Decides whether the v2 API is open to anonymous writes beside v3 authentication.
+
+Apart from `v2_api`, because each start needs it, and must not import the web framework for it.
+"""
+
+from __future__ import annotations
+
+from etcdkit.base.log import log_warn
+from etcdkit.embed.settings.config import V2_NOT_YET, Config
+from etcdkit.server.server import Server
+from etcdkit.state.v2store.user_content import AUTH_NAMESPACE, has_keys
+
+
+def warn_of_open_v2(server: Server, config: Config) -> None:
+    """Warn if the v2 API takes anonymous writes although v3 authentication is on. Call it after the replay."""
+    if is_v2_served(config) and is_open_unasked(server, config) and has_keys(server.state.v2store):
+        log_warn(
+            server.log,
+            "v3 authentication does not protect the v2 API, which has keys and takes anonymous writes; "
+            "turn on v2 authentication, or start the member with --enable-v2=false; --enable-v2=true ends this warning",
+        )
+
+
+def is_v2_served(config: Config) -> bool:
+    return config.enable_v2 and config.v2_deprecation == V2_NOT_YET
+
+
+def is_open_unasked(server: Server, config: Config) -> bool:
+    """Return whether only v3 has authentication, and etcd with the same flags would serve no v2 API."""
+    if not server.auth.is_enabled or config.is_enable_v2_given:
+        return False
+    return server.state.v2store.find_value(f"{AUTH_NAMESPACE}/enabled") != "true"
