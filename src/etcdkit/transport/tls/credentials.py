@@ -152,6 +152,8 @@ class Credentials:
         if settings.max_version:
             context.maximum_version = VERSIONS[settings.max_version]
         context.options |= ssl.OP_NO_RENEGOTIATION
+        # Debian 12's Python sets this, and a connection that was cut would look like one that has ended.
+        context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", ssl.Options(0))
         # An intermediate CA may be the trust anchor, as in Go.
         context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
         names = openssl_names(settings.cipher_suites or DEFAULT_SUITES)
