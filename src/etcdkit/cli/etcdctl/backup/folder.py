@@ -29,7 +29,14 @@ from etcdkit.cli.etcdutl.archive.folder import (
     pending_mark,
 )
 from etcdkit.cli.etcdutl.archive.history import History
-from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, SAME, Verdict, append_archive, format_index, read_histories
+from etcdkit.cli.etcdutl.archive.lineage import (
+    INDEX_NAME,
+    SAME,
+    LineageVerdict,
+    append_archive,
+    format_index,
+    read_histories,
+)
 
 # Archives contain all keys and the password hashes of all users.
 FILE_MODE: Final = 0o600
@@ -81,7 +88,7 @@ class BackupFolder:
             return read_histories(self.path)
 
     def publish(
-        self, part: Path, base: int | None, revision: int, *, verdict: Verdict = SAME, is_marked: bool = False
+        self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME, is_marked: bool = False
     ) -> Archive:
         """Give a complete archive its name, which is later than all others. `is_marked`: for --after-save."""
         histories = self.histories()

@@ -24,7 +24,7 @@ from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, IO, Exit
 from etcdkit.cli.etcdctl.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import FIRST_REVISION, Archive, is_pending
-from etcdkit.cli.etcdutl.archive.lineage import ENDED, SAME, Verdict, compare
+from etcdkit.cli.etcdutl.archive.lineage import ENDED, SAME, LineageVerdict, compare
 from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 
 METRICS_NAME: Final = "etcd_backup.prom"
@@ -84,7 +84,7 @@ class Saver:
             self._fail()
             raise
 
-    def publish(self, part: Path, base: int | None, revision: int, *, verdict: Verdict = SAME) -> None:
+    def publish(self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME) -> None:
         """Name an archive that was read back; `finish` does the rest. Raise Exit."""
         is_marked = bool(self._after_save.program)
         archive = self.folder.publish(part, base, revision, verdict=verdict, is_marked=is_marked)

@@ -29,15 +29,15 @@ INDEX_TOLERANCE: Final = 1
 _LINE: Final = re.compile(r"^(\d{1,9}) (\S+)( \?)?\s*$", re.MULTILINE)
 
 
-class Verdict(NamedTuple):
+class LineageVerdict(NamedTuple):
     """What the comparison of a full archive with those before it has shown."""
 
     is_same: bool  # It counts as the same history.
     is_doubtful: bool = False  # No key was left to compare, and nothing else differs.
 
 
-SAME: Final = Verdict(is_same=True)
-ENDED: Final = Verdict(is_same=False)
+SAME: Final = LineageVerdict(is_same=True)
+ENDED: Final = LineageVerdict(is_same=False)
 
 
 def read_histories(folder: Path) -> list[History]:
@@ -51,14 +51,14 @@ def read_histories(folder: Path) -> list[History]:
         if histories:
             name_before = histories[-1].archives[-1].path.name
             if number is not None and name_before in noted:
-                verdict = Verdict(number == noted[name_before], name_before in doubted)
+                verdict = LineageVerdict(number == noted[name_before], name_before in doubted)
             elif archive.is_full:
                 verdict = compare(histories[-1].archives, archive)
         append_archive(histories, archive, verdict, number or 0)
     return histories
 
 
-def append_archive(histories: list[History], archive: Archive, verdict: Verdict, number: int = 0) -> None:
+def append_archive(histories: list[History], archive: Archive, verdict: LineageVerdict, number: int = 0) -> None:
     """Add the newest archive. If it begins a history, that has at least `number`."""
     if histories and verdict.is_doubtful:
         histories[-1] = histories[-1]._replace(doubted_ms=histories[-1].archives[-1].time_ms)
@@ -86,7 +86,7 @@ def _read_index(folder: Path) -> tuple[dict[str, int], set[str]]:
     return {name: int(number) for number, name, _ in lines}, {name for _, name, mark in lines if mark}
 
 
-def compare(archives: Sequence[Archive], full: Archive) -> Verdict:
+def compare(archives: Sequence[Archive], full: Archive) -> LineageVerdict:
     """Return whether a full archive is of the same history as those before it, as far as anything shows."""
     if full.revision < last_revision(archives):
         return ENDED
@@ -120,18 +120,18 @@ def _read_newest_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState] 
     return None
 
 
-def _compare_keys(base: Archive, before: KeyState, full: Archive) -> Verdict:
+def _compare_keys(base: Archive, before: KeyState, full: Archive) -> LineageVerdict:
     after = KeyState()
     after.read(full, max(before.revision, read_compact_revision(full)))
     if after.revision == before.revision:
-        return Verdict(after.fingerprint == before.fingerprint)
+        return LineageVerdict(after.fingerprint == before.fingerprint)
     # A compaction has removed the revision that could be compared. What is left of that time must still fit.
     if not _keys_fit(before, after) or _was_bumped(full, before.revision) or not _has_same_log(base, full):
         return ENDED
     if not before.keys or any(key.create_revision <= before.revision for key in after.keys.values()):
         return SAME
     # No key is left, as if the cluster was emptied. That is normal if all keys had a lease.
-    return Verdict(is_same=all(key.lease for key in before.keys.values()), is_doubtful=True)
+    return LineageVerdict(is_same=all(key.lease for key in before.keys.values()), is_doubtful=True)
 
 
 def _keys_fit(before: KeyState, after: KeyState) -> bool:
