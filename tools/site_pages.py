@@ -37,7 +37,8 @@ WHAT_IS_PUBLIC: Final = """These names are public: later releases keep them, and
 | --- | --- |
 | `etcdkit` | all on this page for `etcdkit`, and `Etcd` and `Config` |
 | `etcdkit.testing`, `etcdkit.client.rpc` | all on this page |
-| `etcdkit.testing.factories` | `etcd_server`, `etcd`, `async_etcd`, `etcd_cluster` |
+| `etcdkit.testing.factories` | `etcd_server`, `etcd`, `async_etcd`, `etcd_env`, `etcd_cluster` |
+| `etcdkit.client.rpc.request` | the functions `*_request`, and `compare` |
 | `etcdkit.pb` | the messages of `rpc_pb2`, `kv_pb2`, `auth_pb2`, `v3lock_pb2` and `v3election_pb2` |
 | `etcdkit.base.errors` | the exceptions |
 | `etcdkit.base.log` | `silent_logger`, `build_logger`, `close_logger` |

@@ -12,13 +12,15 @@ from collections.abc import Iterator
 from importlib import import_module
 from importlib.util import find_spec
 
+REQUESTS = "range_request put_request delete_request compare txn_request watch_request"
 # Modules with the names that are public in each; "" stands for all.
 PUBLIC = {
     "etcdkit": {
         "": "",
         ".testing": "",
-        ".testing.factories": "etcd_server etcd async_etcd etcd_cluster",
+        ".testing.factories": "etcd_server etcd async_etcd etcd_env etcd_cluster",
         ".client.rpc": "",
+        ".client.rpc.request": REQUESTS,
         ".base.errors": "",
         ".base.log": "silent_logger build_logger close_logger",
         ".embed.etcd": "Etcd serve",
@@ -26,6 +28,7 @@ PUBLIC = {
     },
     "etcdpy": {
         ".client": "",
+        ".client.request": REQUESTS,
         ".base.errors": "",
         ".base.log": "silent_logger build_logger close_logger logger_to",
         ".embed.etcd": "Etcd serve",
@@ -49,7 +52,8 @@ def describe_python(package: str) -> Iterator[str]:
     for suffix, listed in PUBLIC[package].items():
         module = import_module(package + suffix)
         names = listed.split() or getattr(module, "__all__", None) or errors_in(module)
-        for name in [*names, *[name for name in ("Etcd", "Config") if not suffix and hasattr(module, name)]]:
+        # An earlier release lacks some of them.
+        for name in [name for name in [*names, *(() if suffix else ("Etcd", "Config"))] if hasattr(module, name)]:
             value, path = getattr(module, name), f"{module.__name__}.{name}"
             yield from describe_value(path, value)
             if suffix.startswith(".client") and name.endswith("Client"):

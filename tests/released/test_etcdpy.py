@@ -60,6 +60,17 @@ async def main():
 
 asyncio.run(main())
 """
+REQUESTS = """import sys
+from etcdpy.client import Client
+from etcdpy.client.request import compare, put_request, watch_request
+
+with Client(sys.argv[1:]) as client:
+    done = client.kv.txn([compare("version", b"key", "=", 0)], [put_request(b"key", b"v")])
+    for response in client.watch(watch_request(b"k", prefix=True, start_revision=done.header.revision)):
+        for event in response.events:
+            print(event.kv.value)
+            sys.exit()
+"""
 
 
 def run(folder: Path, *words: str) -> tuple[str, list[str]]:
@@ -102,6 +113,14 @@ def test_both_clients(tmp_path: Path) -> None:
         "etcdpy.base.errors is deprecated: use etcdkit.base.errors",
         "etcdpy.pb is deprecated: use etcdkit.pb",
     ]
+
+
+def test_a_transaction_and_a_watch(tmp_path: Path) -> None:
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as member:
+        printed, warnings = run(tmp_path, "-c", REQUESTS, member.endpoint)
+
+    assert printed == "b'v'\n"
+    assert warnings[1:] == ["etcdpy.client.request is deprecated: use etcdkit.client.rpc.request"]
 
 
 def test_the_simulator(tmp_path: Path) -> None:
