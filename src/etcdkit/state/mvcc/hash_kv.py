@@ -18,7 +18,7 @@ Upstream: mvcc/hash.go, mvcc/kvstore.go.
 from __future__ import annotations
 
 from collections.abc import Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 import google_crc32c
@@ -51,7 +51,7 @@ class KvHash:
     compact_revision: int
     revision: int  # The newest revision when the hash was begun
     # If no key exists at `hash_revision`, the hash changes with a compaction at it. Then this is the other value.
-    other_hash: int | None = None
+    other_hash: int | None = field(default=None, compare=False)
 
     def agrees_with(self, value: int) -> bool:
         """Return whether a member with the same history may answer with this hash."""
