@@ -125,14 +125,18 @@ def _load_keys(method: str, private: bytes, public: bytes) -> tuple[Any, Any]:
     if not (private or public):
         raise TokenOptionsError("auth: missing key data")
     is_elliptic = method.startswith("ES")
-    # The library also finds a block that does not begin a line, such as one in quotes.
-    signing_key = _load_private(normalize_pem(private) or private, is_elliptic=is_elliptic) if private else None
-    verifying_key = _load_public(normalize_pem(public) or public, is_elliptic=is_elliptic) if public else None
+    signing_key = _load_private(_find_pem(private), is_elliptic=is_elliptic) if private else None
+    verifying_key = _load_public(_find_pem(public), is_elliptic=is_elliptic) if public else None
     if signing_key is None:
         return None, verifying_key
     if verifying_key is not None and signing_key.public_key() != verifying_key:
         raise TokenOptionsError("auth: public and private keys don't match")
     return signing_key, signing_key.public_key()
+
+
+def _find_pem(content: bytes) -> bytes:
+    """Return the blocks of a key file, or else one that does not begin a line, such as one in quotes."""
+    return normalize_pem(content) or normalize_pem(content[max(content.find(b"-----BEGIN"), 0) :])
 
 
 def _load_private(pem: bytes, *, is_elliptic: bool) -> Any:
