@@ -20,7 +20,8 @@ class Patch:
 
 
 def usual(seed: int) -> Settings:
-    return choose_settings(random.Random(seed))
+    """Slow replays are left out: they take the time in which other bugs can show."""
+    return replace(choose_settings(random.Random(seed)), replay_seconds=0.0)
 
 
 def churning(seed: int) -> Settings:
