@@ -93,7 +93,7 @@ proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with the re
 newer: dev .reference/3.6.17/etcdutl ## compare with a real etcd 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/test_etcdutl_newer_real.py
 
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50, 5 minutes), ours and the real etcd's
+client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), ours and the real etcd's
 	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)

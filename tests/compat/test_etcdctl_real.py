@@ -545,6 +545,8 @@ def seeded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
 def check_equal(line: Line, endpoint: str | None) -> None:
     expected = run(real(), line, endpoint)
     actual = run(OURS, line, endpoint)
+    if "__complete" in line.text:  # a flag of etcdctl 3.6
+        actual = actual._replace(out=actual.out.replace(b"--max-request-bytes\n", b""))
     # In full: what differs is often at the end of a long line.
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 

@@ -5,16 +5,19 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
+from urllib.request import urlopen
 
 import pytest
 
 from tests.clients.machine import go_etcd
+from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.reference import clean_environment, reference_binary, start_reference_etcd
 
@@ -126,11 +129,20 @@ DOWNGRADES: Final = [
 ]
 
 
+def cluster_version(server):
+    with urlopen(f"{server.client_url}/version") as response:
+        return json.load(response)["etcdcluster"]
+
+
 def test_a_downgrade_is_prepared_alike(tmp_path: Path) -> None:
     def answers(program: Path, name: str) -> list[tuple[int, str, str]]:
         """Return exit code, output and error of each line on a new cluster, without the log lines of retries."""
         with start_reference_etcd(tmp_path, name=name, binary=newer("etcd")) as server:
-            found = [run(program, f"--endpoints={server.endpoint} {line}", tmp_path) for line in DOWNGRADES]
+            found = []
+            for line in DOWNGRADES:
+                found.append(run(program, f"--endpoints={server.endpoint} {line}", tmp_path))
+                if line == "downgrade enable 3.5":  # within seconds the cluster version falls, and answers change
+                    wait_until("the lower cluster version", lambda: cluster_version(server) == "3.5.0")
         return [(code, out, re.sub(r"(?m)^\{.*\n", "", error)) for code, out, error in found]
 
     assert answers(ours_binary("etcdctl"), "ours") == answers(newer("etcdctl"), "theirs")
