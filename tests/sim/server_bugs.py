@@ -303,12 +303,12 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 SERVER_BUGS: dict[str, Bug] = {
     "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=leasing
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=leasing, first=186
     ),
     "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
     "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
     "a new leader gives leases no more time": Bug(
-        patch=Patch(Lessor, "promote", promote_without_extension), world=taking_over
+        patch=Patch(Lessor, "promote", promote_without_extension), world=taking_over, first=49
     ),
     "a renewal does not wait for entries": Bug(
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
