@@ -12,6 +12,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, shielded
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -43,6 +44,7 @@ class AsyncLease:
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._id = 0
+        self._grant_timeout: float = USE_DEFAULT
         self._renewing: AsyncBackground | None = None
         self.ttl = ttl  # seconds; the cluster may choose a longer time
         self.lost = AsyncFlag()
@@ -67,7 +69,8 @@ class AsyncLease:
             )
         try:
             began_at = monotonic()
-            granted = await self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=self.ttl))
+            request = rpc.LeaseGrantRequest(TTL=self.ttl)
+            granted = await self._client.call(method.LEASE_GRANT, request, timeout=self._grant_timeout)
             if self._id:
                 self.lost = AsyncFlag()
             self._id, self.ttl = granted.ID, granted.TTL

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.sync.runtime import Background, Flag, shielded
 from etcdkit.pb import rpc_pb2 as rpc
@@ -44,6 +45,7 @@ class Lease:
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._id = 0
+        self._grant_timeout: float = USE_DEFAULT
         self._renewing: Background | None = None
         self.ttl = ttl  # seconds; the cluster may choose a longer time
         self.lost = Flag()
@@ -68,7 +70,8 @@ class Lease:
             )
         try:
             began_at = monotonic()
-            granted = self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=self.ttl))
+            request = rpc.LeaseGrantRequest(TTL=self.ttl)
+            granted = self._client.call(method.LEASE_GRANT, request, timeout=self._grant_timeout)
             if self._id:
                 self.lost = Flag()
             self._id, self.ttl = granted.ID, granted.TTL

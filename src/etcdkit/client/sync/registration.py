@@ -25,7 +25,7 @@ class RegistrationHold(Hold):
         super().__init__(client, ttl)
         self._name = name
         self._value = value
-        self._timeout = timeout
+        self._timeout = self._lease._grant_timeout = timeout
 
     def _take(self) -> tuple[bytes, int]:
         revision = self._client.put(self._name, self._value, lease=self._lease, timeout=self._timeout)
