@@ -32,7 +32,7 @@ class Cluster:
         self.lease = Lease(self, TTL)  # type: ignore[arg-type]
         self.lease.__enter__()
 
-    def call(self, target: Any, request: Any) -> LeaseGrantResponse:
+    def call(self, target: Any, request: Any, timeout=None) -> LeaseGrantResponse:
         return LeaseGrantResponse(ID=7, TTL=TTL)
 
     def close(self) -> None:
