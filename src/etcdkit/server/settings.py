@@ -12,6 +12,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
+from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
+
 Number = TypeVar("Number", int, float)
 
 QUOTA_BACKEND_BYTES_DEFAULT: Final = 2 * 1024 * 1024 * 1024
@@ -59,6 +61,12 @@ class ServerSettings:
     watch_progress_notify_interval_seconds: float = 600.0
     downgrade_check_time_seconds: float = 5.0
     warning_apply_duration_seconds: float = 0.1
+    behave_as: str = AUTO  # A start replaces `auto` by a version, before it builds anything.
+
+    @property
+    def behavior(self) -> Behavior:
+        """Return the row of the version that the member behaves as; that of 3.5 while `auto` is not settled."""
+        return V3_5 if self.behave_as == AUTO else BEHAVIORS[self.behave_as]
 
     @property
     def election_ticks(self) -> int:

@@ -166,6 +166,8 @@ def _read_value(flag: ServerFlag, key: str, value: object) -> object:
         return _read_number(flag, key, value)
     if flag.name == "proxy" and value not in flag.choices:  # `off` without quotes is a boolean in YAML, also for etcd
         raise ConfigFileExit("unexpected error setting up proxyFlag: invalid value")
+    if flag.name == "behave-as" and isinstance(value, float):  # 3.6 without quotes is a number in YAML
+        return str(value)
     if not isinstance(value, str):
         raise _refuse(value, key, "string")
     if kind == "strings":

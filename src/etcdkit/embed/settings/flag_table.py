@@ -22,6 +22,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, Literal
 
+from etcdkit.base.behavior import BEHAVE_AS_CHOICES
+
 Kind = Literal[
     "string", "bool", "int", "int64", "uint", "uint32", "uint64", "float", "duration",
     "urls", "urls-or-star", "strings", "cipher-suites", "select", "ignored",
@@ -277,6 +279,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("discovery-user", "string", "", NEWER, WORKS, "User (and password) at the discovery service.", key=NO_KEY, note="`name:password` gives both; there is no prompt."),
     ServerFlag("discovery-password", "string", "", NEWER, WORKS, "Password at the discovery service.", key=NO_KEY),
     # --- Features that etcd does not have
+    ServerFlag("behave-as", "select", "auto", OURS, WORKS, "The version of etcd that this member is: '3.5', '3.6', '3.7', or 'auto' (that of the data directory, else of the cluster that it joins, else 3.5).", choices=BEHAVE_AS_CHOICES, note="See upgrading.md."),
     ServerFlag("reclaim-space-at-percent", "uint", "0", OURS, WORKS, "Compact and defragment when the store has this share of its quota (0: never).", note="The leader keeps the last 1,000 revisions; each member defragments when a fifth of its store is free."),
     ServerFlag("enable-dashboard", "select", "loopback", OURS, WORKS, "Serve the dashboard at /dashboard/ of the client port: 'false', 'loopback' (to this machine only) or 'true'.", choices=("false", "loopback", "true"), note="See dashboard.md."),
     ServerFlag("dashboard-changes-without-auth", "bool", "false", OURS, WORKS, "Let the dashboard change things for other machines, too, while authentication is off."),

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 from etcdkit.base.duration import format_duration
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_retention
@@ -28,6 +29,8 @@ TLS_VERSIONS: Final = ("", "TLS1.2", "TLS1.3")
 
 def check_config(config: Config) -> None:
     """Raise ConfigError if a setting is invalid or contradicts another one."""
+    if config.behave_as not in BEHAVE_AS_CHOICES:
+        raise ConfigError(f'unknown behave-as "{config.behave_as}" (must be one of: {", ".join(BEHAVE_AS_CHOICES)})')
     _check_urls(config)
     _check_bootstrap_choice(config)
     _check_timeouts(config)

@@ -31,6 +31,11 @@ def test_keys_are_the_names_of_the_flags_in_any_case(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.parametrize("text", ["3.6", "'3.6'"])
+def test_a_version_needs_no_quotes(tmp_path: Path, text: str) -> None:
+    assert read(tmp_path, f"behave-as: {text}\n").behavior.version.startswith("3.6.")
+
+
 def test_json_is_a_part_of_yaml(tmp_path: Path) -> None:
     assert read(tmp_path, '{"name": "m1", "max-wals": 3}') == Config(name="m1", max_wals=3)
 
