@@ -625,6 +625,21 @@ def test_a_mirror_tells_of_an_outage_and_follows_a_cluster_with_another_history(
     asyncio.run(scenario())
 
 
+def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mortal):
+    async def scenario():
+        async with AsyncClient(mortal.endpoint, timeout=PATIENCE_SECONDS) as client:
+            await client.put("c/x", "old")
+            async with client.mirror("c/") as mirror:
+                # Nothing is awaited here, so the mirror's task has not yet opened its stream.
+                mortal.member.clear()
+                mortal.start()
+                with Client(mortal.endpoint, timeout=PATIENCE_SECONDS) as other:
+                    assert other.put("c/x", "new") == mirror.revision
+                await until(lambda: mirror["x"].text == "new")
+
+    asyncio.run(scenario())
+
+
 def test_a_call_has_its_own_timeout(mortal):
     async def scenario(client):
         found = await done(client.update("a", lambda old: "1"))

@@ -4,9 +4,10 @@
 Rules
   * It shows only states that the cluster had: the changes of a transaction go in together.
   * A watch cannot tell a quiet prefix from a cluster that is away. So after some silence one key is read.
-  * A cluster that comes back may have another history, from a backup, even at the same revisions. So after each lost
-    stream the copy is compared with the cluster's keys at its revision, before any further change goes in. If they
-    differ, or after an error, all keys are read again, and `on_change` gets the difference as one step.
+  * A cluster that comes back may have another history, from a backup, even at the same revisions. So the copy is
+    compared with the cluster's keys at its revision before a new stream brings any change. If they differ, or after an
+    error, all keys are read again, and `on_change` gets the difference as one step.
+  * That comparison follows the start of the stream. Before it, the cluster could be replaced between the two.
 """
 
 from __future__ import annotations
@@ -43,6 +44,10 @@ ASK_SECONDS_MAX: Final = 1.0
 # How long a new watch may take to begin, and the first read in a forked process waits for the present keys.
 CATCH_UP_SECONDS: Final = 5.0
 ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"
+
+
+class _OtherHistory(Exception):
+    """The cluster's keys at the mirror's revision are not those of the mirror."""
 
 
 class Mirror(Mapping[str, KeyValue]):
@@ -224,24 +229,23 @@ class Mirror(Mapping[str, KeyValue]):
     def _follow(self, stopping: Flag) -> None:
         watcher = self._watcher
         assert watcher is not None
-        is_doubtful = self._error is not None
+        is_outdated = False
         try:
             while not (stopping.is_set() or watcher.state.canceled):  # by the end of the block, or of the client
                 try:
-                    if is_doubtful:
-                        self._check_history(stopping)
-                        if stopping.is_set() or watcher.state.canceled:
-                            break
-                        watcher.close()
-                        watcher = self._open_watch()
-                    is_doubtful = True
-                    refusal = self._take_changes(watcher, stopping)
+                    if is_outdated or self._error is not None:
+                        self._read_again(stopping)
+                        is_outdated, refusal = False, None
+                    else:
+                        refusal = self._take_changes(watcher, stopping)
+                    if stopping.is_set() or (watcher.state.canceled and refusal is None):
+                        break
+                    watcher.close()
+                    watcher = self._open_watch()
                     if refusal is not None:
-                        watcher.close()
-                        watcher = self._open_watch()
                         raise refusal
-                except Compacted:
-                    continue
+                except (Compacted, FutureRev, _OtherHistory):
+                    is_outdated = True
                 except EtcdError as error:
                     if not (stopping.is_set() or watcher.state.canceled):
                         self._note(explain(error))
@@ -255,6 +259,8 @@ class Mirror(Mapping[str, KeyValue]):
         """Follow one stream until the history is in doubt. Return the error if the cluster has ended the watch."""
         watcher.start(CATCH_UP_SECONDS)
         streams = watcher.state.streams
+        if not watcher.state.canceled:
+            self._check_history()
         while not stopping.is_set():
             try:
                 response = read_watch(watcher, SILENCE_SECONDS)
@@ -278,14 +284,16 @@ class Mirror(Mapping[str, KeyValue]):
         answer = self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)
         return answer.header.revision < known
 
-    def _check_history(self, stopping: Flag) -> None:
-        """Read all keys again after an error, or if the cluster has not the same ones at `revision`."""
+    def _check_history(self) -> None:
+        """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        if self._error is None:
-            with suppress(Compacted, FutureRev):
-                if own == {self._name(kv): kv for kv in self._client.scan(self._prefix, revision=revision)}:
-                    return
+        if own != {self._name(kv): kv for kv in self._client.scan(self._prefix, revision=revision)}:
+            raise _OtherHistory
+
+    def _read_again(self, stopping: Flag) -> None:
+        """Take the present keys, and report the difference as one step."""
+        own = self._found  # only this background changes it
         revision, found = self._client.read_all(self._prefix)
         now = {self._name(kv): kv for kv in found}
         if stopping.is_set():
