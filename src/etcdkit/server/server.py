@@ -230,6 +230,7 @@ class Server:
             member_id=self.member_id,
             request_bytes_max=settings.request_bytes_max,
             timeout_seconds=settings.request_timeout_seconds,
+            prefers_revocations=settings.priority_request,
             permissions=self.state.applier.permissions,
             waiting=waiting,
             stopwatch=environment.stopwatch,

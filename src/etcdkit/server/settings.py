@@ -44,6 +44,7 @@ class ServerSettings:
     quota_backend_bytes: int = 0
     reclaim_space_at_percent: int = 0
     max_request_bytes: int = 1_572_864
+    priority_request: bool = False
     strict_reconfig_check: bool = True
     max_learners: int = 1
     pre_vote: bool = True

@@ -115,7 +115,8 @@ async def connect(
         if scheme == "unix":
             _, protocol = await loop.create_unix_connection(factory, host)
         else:
-            _, protocol = await loop.create_connection(factory, host, port)
+            local_address = None if tls is None else tls.local_address
+            _, protocol = await loop.create_connection(factory, host, port, local_addr=local_address)
     return protocol
 
 

@@ -58,6 +58,8 @@ from etcdkit.state.v2store.requests import RequestV2
 
 # Upstream's maxGapBetweenApplyAndCommitIndex: committed entries that wait to be applied.
 UNAPPLIED_ENTRIES_MAX: Final = 5000
+# The same for LeaseRevoke with the gate PriorityRequest, so that leases still expire under overload.
+UNAPPLIED_ENTRIES_PREFERRED_MAX: Final = 10_000
 # Upstream's readIndexRetryTime: a ReadIndex round without a response is started again after this time.
 READ_RETRY_SECONDS: Final = 0.5
 # The kind of a read that returns no keys: it waits until all entries committed before it are applied.
@@ -84,6 +86,7 @@ class Service:
         member_id: int,
         request_bytes_max: int,
         timeout_seconds: float,
+        prefers_revocations: bool = False,
         permissions: Permissions | None = None,
         waiting: dict[int, int] | None = None,
         stopwatch: Callable[[], float],
@@ -106,6 +109,7 @@ class Service:
         self._member_id = member_id
         self._request_bytes_max = request_bytes_max
         self._timeout_seconds = timeout_seconds
+        self._prefers_revocations = prefers_revocations
         self._permissions = permissions
         self._encoder = InternalEncoder()
         self._encode = self._encoder.encode
@@ -152,8 +156,11 @@ class Service:
         raft = self._raft
         if self._is_stopped:
             raise Stopped
-        if raft.committed_index - raft.applied_index > UNAPPLIED_ENTRIES_MAX:
-            raise RequestTooManyRequests
+        unapplied = raft.committed_index - raft.applied_index
+        if unapplied > UNAPPLIED_ENTRIES_MAX:
+            is_preferred = self._prefers_revocations and kind == kinds.LEASE_REVOKE
+            if not is_preferred or unapplied > UNAPPLIED_ENTRIES_PREFERRED_MAX:
+                raise RequestTooManyRequests
         request_id = self._ids.next_id()
         size = len(body)
         if size < self._free_bytes:

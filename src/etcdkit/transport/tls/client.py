@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TypeVar, cast
 
 from etcdkit.base.socket_name import certificate_name
@@ -30,7 +31,9 @@ class HandshakeFailed(ConnectionError):
 class TlsClient:
     """Opens TLS connections; each uses the certificate files as they are at that moment."""
 
-    def __init__(self, credentials: Credentials, *, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, credentials: Credentials, *, loop: asyncio.AbstractEventLoop, local_ip: str = "") -> None:
+        """With `local_ip`, TCP connections start from that address, also those that `peer_http` makes without TLS."""
+        self.local_address = (local_ip, 0) if local_ip else None
         self.credentials = credentials
         self.loop = loop
 
@@ -41,7 +44,8 @@ class TlsClient:
 
         `dial_seconds` limits the time until TCP is connected. The handshake has a limit of its own, as in etcd.
         """
-        return await self._open(host, factory, lambda made: self.loop.create_connection(made, host, port), dial_seconds)
+        dial = partial(self.loop.create_connection, host=host, port=port, local_addr=self.local_address)
+        return await self._open(host, factory, dial, dial_seconds)
 
     async def connect_unix(
         self, path: str, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None

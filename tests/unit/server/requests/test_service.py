@@ -140,6 +140,27 @@ def test_too_many_unapplied_entries_refuse_more(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.parametrize(
+    ("is_preferred", "unapplied", "error"),
+    [(False, 5_001, RequestTooManyRequests), (True, 10_000, LeaseNotFound), (True, 10_001, RequestTooManyRequests)],
+)
+def test_revocations_with_priority_pass_an_overload(tmp_path, is_preferred, unapplied, error):
+    async def scenario():
+        async with open_clients(tmp_path, priority_request=is_preferred) as clients:
+            member = clients.member.raft
+            applied = member.applied_index
+            member.applied_index = member.committed_index - unapplied
+            put, revocation = clients.put(b"a"), clients.call_id()
+            request = LeaseRevokeRequest(ID=1)
+            clients.service.submit(revocation, kinds.LEASE_REVOKE, request, request.SerializeToString())
+            member.applied_index = applied
+
+            assert error_of(await clients.answer(put)) is RequestTooManyRequests
+            assert error_of(await clients.answer(revocation)) is error
+
+    run(scenario())
+
+
 def test_over_quota_a_put_is_refused_and_an_alarm_is_raised(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_clients(tmp_path, quota_backend_bytes=1) as clients:
