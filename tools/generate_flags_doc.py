@@ -10,7 +10,9 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from etcdkit.embed.settings.flag_table import FLAGS, HARMLESS, LATER, REFUSED, SECTIONS, WORKS, ServerFlag
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.feature_gates import GATES
+from etcdkit.embed.settings.flag_table import FLAGS, HARMLESS, REFUSED, SECTIONS, WORKS, ServerFlag
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "flags.md"
 
@@ -18,12 +20,11 @@ INTRODUCTION: Final = """# Flags of `etcd`
 
 Made by `tools/generate_flags_doc.py` from `src/etcdkit/embed/settings/flag_table.py`; edit there.
 
-Every flag of etcd 3.5 is known, and those that 3.6 added. What becomes of a value other than the default:
+Every flag of etcd 3.5, 3.6 and 3.7 is known. What becomes of a value other than the default:
 
 - **works**: it takes effect;
 - **harmless**: it is taken and changes nothing, because what it tunes does not exist here;
-- **later**: the start is refused with a plain text. Nothing is taken and then silently not done;
-- **refused**: the same, and so it will stay, for the reason given.
+- **refused**: the start fails, for the reason given. Nothing is taken and then silently not done.
 
 A flag is written `-name` or `--name`, with its value behind `=` or as the next argument; booleans take theirs behind
 `=` only. Each flag has a variable, `ETCD_` and the name in upper case with `_` for `-` (`ETCD_DATA_DIR`); to give both
@@ -33,7 +34,18 @@ nanoseconds there, and the TLS and socket flags stand in maps (`client-transport
 `socket-options`).
 """
 
-SUPPORT_ORDER: Final = (WORKS, HARMLESS, LATER, REFUSED)
+GATES_INTRODUCTION: Final = """
+## Feature gates
+
+`--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true` may be repeated; the variable and the key of the file
+take the same text. `AllAlpha` and `AllBeta` set all gates of that stage that are not named. To give both a gate and its
+flag is refused.
+
+| gate | stage | default | flag | |
+| --- | --- | --- | --- | --- |
+"""
+
+SUPPORT_ORDER: Final = (WORKS, HARMLESS, REFUSED)
 
 
 def page_text() -> str:
@@ -43,7 +55,13 @@ def page_text() -> str:
         rows = [_row(flag) for flag in FLAGS if flag.section == section]
         title = section or "Not in the help text"
         parts.append(f"\n## {title}\n\n| flag | default | support | |\n| --- | --- | --- | --- |\n" + "".join(rows))
-    return "".join(parts)
+    return "".join([*parts, GATES_INTRODUCTION, *map(_gate_row, GATES)])
+
+
+def _gate_row(name: str) -> str:
+    gate = GATES[name]
+    flags = "".join(f"`--{flag.name}`" for flag in FLAGS if flag.config_field == gate.field)
+    return f"| `{name}` | {gate.stage} | `{str(getattr(Config(), gate.field)).lower()}` | {flags} | {gate.help} |\n"
 
 
 def _row(flag: ServerFlag) -> str:

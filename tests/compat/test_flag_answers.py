@@ -31,8 +31,8 @@ DIFFERENT: Final = {
     "--max-snapshots=18446744073709551615": (0, ""),  # etcd panics
     "--log-level=0": (1, "unrecognized level"),  # etcd panics
     f"--log-level={LONG}": (1, "unrecognized level"),
-    "--experimental-enable-v2v3=0": (1, "not supported yet"),
-    f"--experimental-enable-v2v3={LONG}": (1, "not supported yet"),
+    "--experimental-enable-v2v3=0": (1, "is not supported: "),
+    f"--experimental-enable-v2v3={LONG}": (1, "is not supported: "),
     "--cipher-suites=": (
         0,
         "",

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import ipaddress
 import logging
 from collections.abc import Sequence
 from pathlib import Path
@@ -45,7 +46,7 @@ class MemberTls:
         self._clients = Credentials(clients, log)
         self._http1 = Credentials(clients, log, alpn=ALPN_HTTP1)
         # How other members are reached, and asked something.
-        self.client_of_peers = TlsClient(self.peers, loop=loop)
+        self.client_of_peers = TlsClient(self.peers, loop=loop, local_ip=_choose_local_ip(config, log))
         self.fetch = functools.partial(fetch, tls=self.client_of_peers)
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
@@ -112,6 +113,24 @@ def describe(settings: TlsSettings) -> str:
         f"client-key={settings.client_key_file}, trusted-ca = {settings.trusted_ca_file}, "
         f"client-cert-auth = {str(settings.client_cert_auth).lower()}, crl-file = {settings.crl_file}"
     )
+
+
+def _choose_local_ip(config: Config, log: logging.Logger) -> str:
+    """Return the address from which peers are dialed; empty: the kernel chooses. Upstream: Config.InferLocalAddr."""
+    if not config.set_member_local_addr:
+        return ""
+    urls = config.initial_advertise_peer_urls
+    for url in map(parse_url, urls):
+        try:
+            address = ipaddress.ip_address(url.hostname)
+        except ValueError:
+            continue
+        if not (address.is_loopback or address.is_unspecified):
+            log_info(log, "setting member local address", LocalAddr=str(address))
+            return str(address)
+    text = "unable to set a member local address due to lack of suitable local addresses"
+    log_warn(log, text, advertise_peer_urls=urls)
+    return ""
 
 
 def _of_clients(config: Config, log: logging.Logger) -> TlsSettings:

@@ -161,7 +161,7 @@ def _check(config: Config, arguments: Sequence[str], log: logging.Logger, *, pat
     fault = None if config.is_proxy else _find_start_fault(config)
     try:
         check_config(config)
-        # An invalid setting is reported before one that is not supported yet.
+        # An invalid setting is reported before one that is not supported.
         refuse_unsupported(config if fault is None else _without_faults(config))
     except ConfigError as error:
         _refuse(log, arguments, error, path=path)

@@ -2,7 +2,7 @@
 
 It contains the user's settings plus the defaults of etcd 3.5; those that the server itself reads are inherited.
 `flags`, `variables` and `config_file` read them, and `precedence` merges them; `validate` finds errors, `unsupported`
-settings that are not supported yet.
+settings that are not supported.
 
 Names are those of the flags. Quantities end in their unit: durations are in seconds, or in milliseconds (`_ms`) if the
 flag itself is a number of milliseconds. URLs are strings as the user wrote them, sorted as in etcd.
@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.embed.settings.feature_gates import GATES, parse_gates
 from etcdkit.embed.settings.flag_table import LOG_ROTATION_DEFAULT
 from etcdkit.server.settings import NAME_DEFAULT, ServerSettings, usual
 
@@ -162,7 +163,11 @@ class Config(ServerSettings):
     bootstrap_defrag_threshold_megabytes: int = 0
     memory_mlock: bool = False
     stop_grpc_service_on_defrag: bool = False
-    feature_gates: str = ""
+
+    # Feature gates
+    feature_gates: str = ""  # A gate that is named here overrides its field.
+    set_member_local_addr: bool = False
+    fast_lease_keep_alive: bool = True
 
     # Dashboard
     enable_dashboard: str = "loopback"
@@ -177,6 +182,9 @@ class Config(ServerSettings):
             object.__setattr__(self, "is_enable_v2_given", self.enable_v2 is not _NOT_GIVEN)
         if self.enable_v2 is _NOT_GIVEN:
             object.__setattr__(self, "enable_v2", True)
+        for name, is_enabled in parse_gates(self.feature_gates).items():
+            if name in GATES:
+                object.__setattr__(self, GATES[name].field, is_enabled)
 
     @property
     def data_path(self) -> Path:

@@ -25,8 +25,9 @@ from typing import Any, Final
 
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
+from etcdkit.embed.settings.feature_gates import parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, ServerFlag
-from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags
+from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text
 from etcdkit.embed.settings.go_yaml import find_line_with, load_document
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
@@ -172,6 +173,11 @@ def _read_value(flag: ServerFlag, key: str, value: object) -> object:
         raise _refuse(value, key, "string")
     if kind == "strings":
         return tuple(sorted(set(value.split(","))))
+    if kind == "gates":
+        try:
+            parse_gates(value)
+        except ValueError as error:
+            raise ConfigError(str(error), choices_text(flag)) from None
     return value
 
 

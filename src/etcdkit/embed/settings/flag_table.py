@@ -4,10 +4,9 @@ The support level of a row says what happens with a value other than the default
 
     WORKS     it takes effect.
     HARMLESS  it is accepted without effect, because what it tunes does not exist here or cannot be observed.
-    LATER     the start fails with a clear text, so that no setting is silently ignored.
-    REFUSED   the same, and this will not change; the note gives the reason.
+    REFUSED   the start fails, so that no setting is silently ignored; the note gives the reason.
 
-Single values of a WORKS flag that are not supported yet are refused in `unsupported`.
+Single values of a WORKS flag that are not supported are refused in `unsupported`.
 
 Rows are in the order of `etcd --help`: the flags of etcd 3.5, those that 3.6 added, and ours. Several rows may set the same
 field of Config: 3.6 dropped the prefix `experimental-` of many names; if both are given, the name without it wins.
@@ -26,13 +25,12 @@ from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 
 Kind = Literal[
     "string", "bool", "int", "int64", "uint", "uint32", "uint64", "float", "duration",
-    "urls", "urls-or-star", "strings", "cipher-suites", "select", "ignored",
+    "urls", "urls-or-star", "strings", "cipher-suites", "gates", "select", "ignored",
 ]  # fmt: skip
-Support = Literal["works", "harmless", "later", "refused"]
+Support = Literal["works", "harmless", "refused"]
 
 WORKS: Final = "works"
 HARMLESS: Final = "harmless"
-LATER: Final = "later"
 REFUSED: Final = "refused"
 
 # For flags that a configuration file cannot set.
@@ -115,7 +113,7 @@ _SOCKETS = (
     "`unix://a:1` is the socket `a:1` of the working directory, `unix:///run/etcd.sock` a path; `unixs` is with TLS."
 )
 _PEER_SOCKETS = "`unix://a:1` is the socket `a:1` of the working directory; `unixs` is with TLS."
-_TRACING = "It would take OpenTelemetry, which brings a gRPC stack of its own and costs every request. --metrics=extensive and --enable-pprof tell where time goes."
+_TRACING = "This program makes no OpenTelemetry traces. Remove the flag; --metrics=extensive, --warning-unary-request-duration and --enable-pprof tell where time goes."
 _TRACING_DETAIL = "Means nothing without tracing, and that is refused."
 _NO_PINGS = "The connection lasts for one discovery only and is not pinged."
 _MEMLOCK = "All memory of the process; needs CAP_IPC_LOCK or an infinite RLIMIT_MEMLOCK, or the start is refused."
@@ -228,7 +226,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("experimental-corrupt-check-time", "duration", "0s", EXPERIMENTAL, WORKS, "Time between two comparisons of the members' data (0s: never)."),
     ServerFlag("experimental-compact-hash-check-enabled", "bool", "false", EXPERIMENTAL, WORKS, "Compare the members' hashes after compactions."),
     ServerFlag("experimental-compact-hash-check-time", "duration", "1m", EXPERIMENTAL, WORKS, "Time between two such comparisons."),
-    ServerFlag("experimental-enable-v2v3", "string", "", EXPERIMENTAL, LATER, "Prefix in the v3 store under which the v2 API keeps its keys.", note="They stay in the v2 store for now."),
+    ServerFlag("experimental-enable-v2v3", "string", "", EXPERIMENTAL, REFUSED, "Prefix in the v3 store under which the v2 API keeps its keys.", note="The keys of the v2 API are always in the v2 store."),
     ServerFlag("experimental-enable-lease-checkpoint", "bool", "false", EXPERIMENTAL, WORKS, "Replicate the remaining time of leases."),
     ServerFlag("experimental-enable-lease-checkpoint-persist", "bool", "false", EXPERIMENTAL, WORKS, "Keep the replicated remaining time on disk."),
     ServerFlag("experimental-compaction-batch-limit", "int", "1000", EXPERIMENTAL, WORKS, "Revisions that one step of a compaction deletes (0: 1000)."),
@@ -259,7 +257,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("max-learners", "int", "1", NEWER, WORKS, "Most members without a vote."),
     ServerFlag("peer-skip-client-san-verification", "bool", "false", NEWER, WORKS, "Do not compare peers' addresses with their certificates.", key=NO_KEY),
     ServerFlag("log-format", "select", "json", NEWER, WORKS, "Shape of log lines: 'json' or 'console'.", choices=("console", "json")),
-    ServerFlag("feature-gates", "string", "", NEWER, REFUSED, "Switches of 3.6, as name=true pairs.", note="We behave as 3.5, which has no gates but a flag for each of the features."),
+    ServerFlag("feature-gates", "gates", "", NEWER, WORKS, "Switches of 3.6 and 3.7, as comma-separated name=true pairs.", note="See [the gates](#feature-gates)."),
     ServerFlag("enable-distributed-tracing", "bool", "false", NEWER, REFUSED, "Send traces to a collector.", note=_TRACING),
     ServerFlag("distributed-tracing-address", "string", "localhost:4317", NEWER, HARMLESS, "Address of the collector.", note=_TRACING_DETAIL),
     ServerFlag("distributed-tracing-service-name", "string", "etcd", NEWER, HARMLESS, "Name of the service in traces.", note=_TRACING_DETAIL),

@@ -15,6 +15,7 @@ from typing import Final
 
 from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.base.duration import DurationError, parse_nanoseconds
+from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, ServerFlag
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
@@ -52,8 +53,10 @@ class ParsedServerFlags:
         """Store a value. Raise ValueError with Go's text if it is invalid."""
         if flag.kind == "ignored":
             self.ignored.append(flag.name)
-            return
-        self.values[flag.name] = parse_value(flag, text)
+        elif flag.kind == "gates":  # repeated, it adds up
+            self.values[flag.name] = format_gates(parse_gates(str(self.values.get(flag.name, "")), text))
+        else:
+            self.values[flag.name] = parse_value(flag, text)
 
 
 def parse_arguments(arguments: Sequence[str]) -> ParsedServerFlags:
@@ -102,13 +105,15 @@ def _set(parsed: ParsedServerFlags, flag: ServerFlag, text: str, complaint: str)
 
 def choices_text(flag: ServerFlag) -> str:
     """Return the text that lists the valid values of a flag; empty if any value is allowed."""
+    if flag.kind == "gates":
+        return f"known gates, each with =true or =false: {', '.join(sorted({*GATES, *STAGE_GATES}))}"
     return f"valid values: {', '.join(flag.choices)}" if flag.choices else ""
 
 
 def parse_value(flag: ServerFlag, text: str) -> object:
     """Return the value for Config. Raise ValueError with Go's text."""
     kind = flag.kind
-    if kind == "string":
+    if kind in ("string", "gates"):
         return text
     if kind == "bool":
         return parse_bool(text)

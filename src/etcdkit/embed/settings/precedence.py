@@ -22,6 +22,8 @@ from etcdkit.embed.settings.config import (
     Config,
 )
 from etcdkit.embed.settings.default_host import find_default_host
+from etcdkit.embed.settings.errors import ConfigError
+from etcdkit.embed.settings.feature_gates import GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, COMMAND_FLAGS
 from etcdkit.embed.settings.flags import ParsedServerFlags
 from etcdkit.embed.settings.urls import Url, parse_url
@@ -54,12 +56,25 @@ def config_of_file(parsed: ParsedServerFlags) -> Config:
 
 
 def _config_of(parsed: ParsedServerFlags) -> Config:
+    _check_gates_against_flags(parsed)
     # Names of 3.5 first, so that those of 3.6, which lack the prefix, take precedence.
     names = sorted(parsed.values, key=lambda name: (not name.startswith("experimental-"), name))
     changes: dict[str, Any] = {
         BY_NAME[name].config_field: parsed.values[name] for name in names if name not in COMMAND_FLAGS
     }
     return Config(**changes)
+
+
+def _check_gates_against_flags(parsed: ParsedServerFlags) -> None:
+    """Raise ConfigError if a feature is set by its gate and by its flag of 3.5, even to the same value."""
+    flags = {BY_NAME[name].config_field: name for name in parsed.values}
+    for name, is_enabled in parse_gates(str(parsed.values.get("feature-gates", ""))).items():
+        if name in GATES and (flag := flags.get(GATES[name].field)):
+            gate = f"--feature-gates={format_gates({name: is_enabled})}"
+            raise ConfigError(
+                f"cannot specify both flags: --{flag}={str(parsed.values[flag]).lower()} and {gate} at the same time, "
+                f"please just use {gate}"
+            )
 
 
 def with_default_cluster(config: Config) -> tuple[Config, str]:

@@ -1,4 +1,4 @@
-"""Unsupported settings: refuses a start with settings that this release does not support yet.
+"""Unsupported settings: refuses a start with settings that this release does not support.
 
 Otherwise they would be silently ignored. The error names the flag and the reason. `flag_table` lists the unsupported
 flags; this module adds single values of flags that otherwise work.
@@ -10,19 +10,20 @@ from typing import Final
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
-from etcdkit.embed.settings.flag_table import LATER, REFUSED, ServerFlag, setting_flags
+from etcdkit.embed.settings.flag_table import REFUSED, ServerFlag, setting_flags
 from etcdkit.embed.settings.urls import parse_url
 
 DEFAULTS: Final = Config()
-VERDICTS: Final = {LATER: "not supported yet", REFUSED: "not supported"}
 
 
 def refuse_unsupported(config: Config) -> None:
     """Raise NotSupportedYet for the first unsupported setting."""
     for flag in setting_flags():
-        if flag.support not in VERDICTS or getattr(config, flag.config_field) == getattr(DEFAULTS, flag.config_field):
+        if flag.support != REFUSED or getattr(config, flag.config_field) == getattr(DEFAULTS, flag.config_field):
             continue
-        raise NotSupportedYet(f"--{flag.name} is {VERDICTS[flag.support]}: {_reason(flag)}")
+        # The setting may have two names, and either may have been given.
+        names = " or ".join(f"--{other.name}" for other in setting_flags() if other.config_field == flag.config_field)
+        raise NotSupportedYet(f"{names} is not supported: {_reason(flag)}")
     for text in config.initial_advertise_peer_urls:
         _check_peer_socket(text)
 

@@ -42,6 +42,10 @@ def check_config(config: Config) -> None:
     if config.reclaim_space_at_percent > 100:
         raise ConfigError(f"--reclaim-space-at-percent must be at most 100 (set to {config.reclaim_space_at_percent})")
     if config.enable_lease_checkpoint_persist and not config.enable_lease_checkpoint:
+        if config.feature_gates:
+            raise ConfigError(
+                "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint"
+            )
         raise ConfigError(
             "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint"
         )

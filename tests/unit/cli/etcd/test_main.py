@@ -221,7 +221,7 @@ def test_a_refused_start_touches_nothing(tmp_path: Path) -> None:
     done = run_to_the_end(tmp_path, "-m", "etcdkit", "--experimental-enable-v2v3=/v2")
 
     assert done.returncode == 1
-    assert "--experimental-enable-v2v3 is not supported yet" in done.stderr
+    assert "--experimental-enable-v2v3 is not supported: " in done.stderr
     assert os.listdir(tmp_path) == []
 
 

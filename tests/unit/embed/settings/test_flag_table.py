@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, LATER, REFUSED, SECTIONS, WORKS, ServerFlag, setting_flags
+from etcdkit.embed.settings.feature_gates import GATES
+from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, REFUSED, SECTIONS, WORKS, ServerFlag, setting_flags
 from etcdkit.embed.settings.flags import parse_value
 from tests.generators import load_generator
 
@@ -26,10 +27,10 @@ def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: ServerFlag) -
     assert parse_value(flag, flag.default) == getattr(Config(), flag.config_field)
 
 
-def test_every_setting_has_a_flag() -> None:
+def test_every_setting_has_a_flag_or_a_gate() -> None:
     settings = {field.name for field in dataclasses.fields(Config)} - {"is_enable_v2_given"}
 
-    assert settings == {flag.config_field for flag in setting_flags()}
+    assert settings == {flag.config_field for flag in setting_flags()} | {gate.field for gate in GATES.values()}
 
 
 def test_flags_of_one_setting_promise_the_same() -> None:
@@ -40,8 +41,8 @@ def test_flags_of_one_setting_promise_the_same() -> None:
     assert [field for field, found in promises.items() if len(found) > 1] == []
 
 
-def test_what_does_not_work_yet_says_why() -> None:
-    assert [flag.name for flag in FLAGS if flag.support in (LATER, REFUSED) and not flag.note] == []
+def test_what_is_refused_says_why() -> None:
+    assert [flag.name for flag in FLAGS if flag.support == REFUSED and not flag.note] == []
 
 
 def test_a_flag_that_works_is_read_by_something() -> None:

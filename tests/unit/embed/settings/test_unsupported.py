@@ -1,4 +1,4 @@
-"""What cannot be honoured yet is refused by name; nothing is taken and then silently not done."""
+"""What cannot be honoured is refused by name; nothing is taken and then silently not done."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
-from etcdkit.embed.settings.flag_table import LATER, REFUSED, ServerFlag, setting_flags
+from etcdkit.embed.settings.flag_table import REFUSED, ServerFlag, setting_flags
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 
 
@@ -22,20 +22,20 @@ def other_value(flag: ServerFlag) -> object:
 
 
 @pytest.mark.parametrize(
-    "flag", [flag for flag in setting_flags() if flag.support in (LATER, REFUSED)], ids=lambda flag: flag.name
+    "flag", [flag for flag in setting_flags() if flag.support == REFUSED], ids=lambda flag: flag.name
 )
-def test_a_flag_for_later_is_refused_unless_it_is_at_its_default(flag: ServerFlag) -> None:
+def test_a_refused_flag_fails_unless_it_is_at_its_default(flag: ServerFlag) -> None:
     config = dataclasses.replace(Config(), **{flag.config_field: other_value(flag)})  # type: ignore[arg-type]
 
-    with pytest.raises(NotSupportedYet, match="is not supported( yet)?: "):
+    with pytest.raises(NotSupportedYet, match=f"--{flag.name} .*is not supported: "):
         refuse_unsupported(config)
 
 
 @pytest.mark.parametrize(
-    "flag", [flag for flag in setting_flags() if flag.support not in (LATER, REFUSED)], ids=lambda flag: flag.name
+    "flag", [flag for flag in setting_flags() if flag.support != REFUSED], ids=lambda flag: flag.name
 )
 def test_other_flags_pass(flag: ServerFlag) -> None:
-    if flag.kind in ("urls", "select"):
+    if flag.kind in ("urls", "select", "gates"):
         return  # their values are looked at one by one, below
     config = dataclasses.replace(Config(), **{flag.config_field: other_value(flag)})  # type: ignore[arg-type]
 
