@@ -1,0 +1,12 @@
+"""The method of our own Traffic service. It is apart from `method`, so that other clients do not load its messages."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdkit.client.rpc.method import Method
+from etcdkit.pb import traffic_pb2
+
+TRAFFIC_TOP: Final = Method(b"/etcdkit.Traffic/Top", traffic_pb2.TopResponse, repeatable=True)
+# What the code UNIMPLEMENTED means for this method.
+NO_TOP_TEXT: Final = "it does not count its load by client: Go's etcd, proxies and older versions of etcdkit do not"
