@@ -99,7 +99,7 @@ class ServerSettings:
 
     @property
     def entries_kept(self) -> int:
-        """Return how many entries the log keeps before a snapshot's index."""
+        """Return how many applied entries the log keeps in memory."""
         return self.snapshot_catchup_entries or CATCHUP_ENTRIES_DEFAULT
 
     @property

@@ -97,7 +97,7 @@ class MemberOnDisk(Server):
     @property
     def raft_storage(self) -> MemoryStorage:
         """The log in memory."""
-        return self.snapshots._creator._raft_storage
+        return self.snapshots._log_compactor._storage
 
     async def start_without_timers(self, listener: ApiListener | None = None) -> None:
         self._periodic.stop()

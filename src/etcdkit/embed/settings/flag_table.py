@@ -239,11 +239,11 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("experimental-txn-mode-write-with-shared-buffer", "bool", "true", EXPERIMENTAL, HARMLESS, "How a transaction's checks read the store.", note="Our transactions always read the one live buffer."),
     ServerFlag("experimental-bootstrap-defrag-threshold-megabytes", "uint", "0", EXPERIMENTAL, WORKS, "Defragment at the start when that frees at least so much (0: never).", "bootstrap_defrag_threshold_megabytes"),
     ServerFlag("experimental-memory-mlock", "bool", "false", EXPERIMENTAL, WORKS, "Lock the store in memory.", note=_MEMLOCK),
-    ServerFlag("experimental-snapshot-catchup-entries", "uint64", "5000", EXPERIMENTAL, WORKS, "Entries kept behind a snapshot for slow followers (0: 5000).", key="experimental-snapshot-catch-up-entries"),
+    ServerFlag("experimental-snapshot-catchup-entries", "uint64", "5000", EXPERIMENTAL, WORKS, "Log entries kept in memory for slow followers (0: 5000).", key="experimental-snapshot-catch-up-entries"),
     ServerFlag("experimental-stop-grpc-service-on-defrag", "bool", "false", EXPERIMENTAL, HARMLESS, "Report as not serving while defragmenting.", note=_DEFRAG_SERVES),
     ServerFlag("experimental-max-learners", "int", "1", EXPERIMENTAL, WORKS, "Most members without a vote."),
     # --- What 3.6 added
-    ServerFlag("snapshot-catchup-entries", "uint64", "5000", NEWER, WORKS, "Entries kept behind a snapshot for slow followers (0: 5000)."),
+    ServerFlag("snapshot-catchup-entries", "uint64", "5000", NEWER, WORKS, "Log entries kept in memory for slow followers (0: 5000)."),
     ServerFlag("watch-progress-notify-interval", "duration", "10m", NEWER, WORKS, "Time between two progress notifications of an idle watch, at least 100ms (0s: 10m)."),
     ServerFlag("warning-apply-duration", "duration", "100ms", NEWER, WORKS, "Applying an entry for longer than this is worth a warning."),
     ServerFlag("warning-unary-request-duration", "duration", "300ms", NEWER, WORKS, "Serving a request for longer than this is worth a warning."),

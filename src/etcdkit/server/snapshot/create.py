@@ -13,23 +13,17 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.pb.raft_values import ConfState, Entry, Snapshot
-from etcdkit.raft.storage import MemoryStorage
+from etcdkit.pb.raft_values import ConfState, Snapshot
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
-
-# Each removal moves the rest of the list of entries, so fewer than this are not removed.
-SHORTEN_ENTRIES_MIN: Final = 5_000
-# Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.
-FREED_ENTRIES_MIN: Final = 100
 
 
 class SnapshotCreator:
@@ -39,7 +33,6 @@ class SnapshotCreator:
         self,
         *,
         snapshot_count: int,
-        catchup_entries: int,
         max_wals: int,
         max_snapshots: int,
         last_index: int,
@@ -48,20 +41,14 @@ class SnapshotCreator:
         wal: Wal,
         snapshotter: Snapshotter,
         raft: RaftNode,
-        raft_storage: MemoryStorage,
+        log_compactor: LogCompactor,
         disk: DiskThread,
         on_failure: Callable[[BaseException], None],
         log: logging.Logger,
         schedule: Callable[[], None] = lambda: None,
-        is_log_needed: Callable[[int], bool] = lambda index: False,
     ) -> None:
-        """`schedule` starts another turn, which calls `poll`. Without it, a save in steps waits for other events.
-
-        `is_log_needed`: whether a follower needs the log up to an index, to continue after the snapshot that it gets.
-        Then the log is not compacted.
-        """
+        """`schedule` starts another turn, which calls `poll`. Without it, a save in steps waits for other events."""
         self._snapshot_count = snapshot_count
-        self._catchup_entries = catchup_entries
         self._max_wals = max_wals
         self._max_snapshots = max_snapshots
         self._last_index = last_index  # of the newest snapshot that was begun
@@ -70,7 +57,7 @@ class SnapshotCreator:
         self._wal = wal
         self._snapshotter = snapshotter
         self._raft = raft
-        self._raft_storage = raft_storage
+        self._log_compactor = log_compactor
         self._disk = disk
         self._schedule = schedule
         self._on_failure = on_failure
@@ -78,15 +65,10 @@ class SnapshotCreator:
         self._moment: Moment | None = None  # the save of the v2 store for the waiting snapshot
         self._waiting: Snapshot | None = None  # waits for its data, then for the backend
         self.is_busy = False  # a snapshot was begun and is not on disk yet
-        self._dropped: list[Entry] = []  # removed from the log, and not freed yet
-        self._is_log_needed = is_log_needed
 
     def consider(self, applied_index: int, term: int, conf_state: ConfState) -> None:
         """Begin a snapshot at `applied_index` if enough entries were applied since the last one."""
-        if self.is_busy:
-            return
-        if applied_index - self._last_index <= self._snapshot_count:
-            self._maybe_shorten(applied_index, conf_state)
+        if self.is_busy or applied_index - self._last_index <= self._snapshot_count:
             return
         self.is_busy = True
         log_info(
@@ -105,24 +87,8 @@ class SnapshotCreator:
             self._moment = saved
         self._backend.commit_soon()
 
-    def _maybe_shorten(self, applied_index: int, conf_state: ConfState) -> None:
-        """Remove old entries from memory if this member is the only one: then no follower needs them."""
-        if len(conf_state.voters) != 1 or conf_state.learners or conf_state.voters_outgoing:
-            return
-        kept_from = applied_index - self._catchup_entries
-        storage = self._raft_storage
-        if kept_from - storage.first_index() >= SHORTEN_ENTRIES_MIN and kept_from > storage.snapshot().index:
-            # A member that joins later needs older entries than the log has, so raft sends it a snapshot. Raft must
-            # know the index and term of one; the state itself is exported when it is sent.
-            storage.create_snapshot(kept_from, conf_state, b"")
-            self._dropped += storage.compact(kept_from)
-
     def poll(self) -> None:
         """Encode the next step of the waiting snapshot; write it once the backend is on disk up to its index."""
-        if self._dropped:
-            # More if there are many: under load, a turn brings a thousand new entries.
-            del self._dropped[-max(FREED_ENTRIES_MIN, len(self._dropped) // 32) :]
-            self._schedule()
         snapshot = self._waiting
         if snapshot is None:
             return
@@ -184,10 +150,6 @@ class SnapshotCreator:
             return
         self.is_busy = False
         log_info(self._log, "saved snapshot", snapshot_index=snapshot.index)
-        if snapshot.index <= self._raft_storage.snapshot().index:  # the leader has sent a newer one meanwhile
-            return
-        self._raft_storage.create_snapshot(snapshot.index, snapshot.conf_state, snapshot.data)
-        compact_index = max(1, snapshot.index - self._catchup_entries)
-        if compact_index > self._raft_storage.first_index() and not self._is_log_needed(compact_index):
-            self._dropped += self._raft_storage.compact(compact_index)
+        compact_index = self._log_compactor.maybe_compact_behind(snapshot.index, snapshot.conf_state)
+        if compact_index is not None:
             log_info(self._log, "compacted Raft logs", compact_index=compact_index)

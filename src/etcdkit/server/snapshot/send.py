@@ -95,6 +95,14 @@ class SnapshotSender:
             for member_id, match, is_installing in self._catching_up()
         )
 
+    def follower_indexes(self) -> list[int]:
+        """Return, for each connected follower of this leader, the index after which it needs the log."""
+        return [
+            max(progress.match, progress.pending_snapshot)
+            for member_id, progress in self._raft.status().progress.items()
+            if member_id != self._raft.id and self._transport.active_since(member_id) is not None
+        ]
+
     def is_copying(self) -> bool:
         """Return whether a snapshot is being exported, sent, or installed by a follower."""
         return self.in_flight > 0 or any(is_installing for _, _, is_installing in self._catching_up())

@@ -17,6 +17,7 @@ from etcdkit.server.replay import LogReplay
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.server.snapshot.install import SnapshotInstaller
+from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.storage.backend import Backend
@@ -59,9 +60,15 @@ class Snapshots:
             clock=environment.loop.time,
             log=environment.log,
         )
+        self._log_compactor = LogCompactor(
+            raft_storage,
+            catchup_entries=settings.entries_kept,
+            follower_indexes=self._sender.follower_indexes,
+            is_log_needed=self._sender.is_log_needed,
+            schedule=raft_loop.schedule,
+        )
         self._creator = SnapshotCreator(
             snapshot_count=settings.entries_per_snapshot,
-            catchup_entries=settings.entries_kept,
             max_wals=settings.max_wals,
             max_snapshots=settings.max_snapshots,
             last_index=recovered.snapshot.index,
@@ -70,11 +77,10 @@ class Snapshots:
             wal=recovered.wal,
             snapshotter=recovered.snapshotter,
             raft=raft,
-            raft_storage=raft_storage,
+            log_compactor=self._log_compactor,
             disk=environment.disk,
             schedule=raft_loop.schedule,
             on_failure=raft_loop.fail,
-            is_log_needed=self._sender.is_log_needed,
             log=environment.log,
         )
         self._installer = SnapshotInstaller(
@@ -103,6 +109,7 @@ class Snapshots:
             return
         self._creator.consider(applied_index, self._state.applier.term, conf_state)
         self._creator.poll()
+        self._log_compactor.poll(applied_index, conf_state)
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots."""

@@ -6,9 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.pb.raft_values import ConfState, Entry, Snapshot
+from etcdkit.pb.raft_values import ConfState, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest
-from etcdkit.server.snapshot.create import SHORTEN_ENTRIES_MIN
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
@@ -259,26 +258,5 @@ def test_zero_keeps_all_files(tmp_path: Path) -> None:
             await until(lambda: fixture.member.disk.is_idle)
 
             assert len(fixture.snap_indexes()) == 3
-
-    run(scenario())
-
-
-def test_the_only_member_removes_old_entries_from_memory_before_the_snapshot(tmp_path: Path) -> None:
-    """No follower needs them. A learner might."""
-
-    async def scenario() -> None:
-        async with open_fixture(tmp_path, catchup_entries=5) as fixture:
-            await fixture.member.elect()
-            term, last = fixture.member.state.applier.term, fixture.member.raft_storage.last_index()
-            storage = fixture.member.raft_storage
-            storage.append([Entry(term, index) for index in range(last + 1, SHORTEN_ENTRIES_MIN + 100)])
-            applied = storage.last_index()
-            fixture.creator._last_index = applied  # no snapshot is due
-            fixture.creator.consider(applied, term, ConfState([1], learners=[2]))
-            fixture.creator.consider(applied, term, ConfState([1, 2]))
-            assert storage.first_index() == 1
-            fixture.creator.consider(applied, term, ConfState([1]))
-
-            assert storage.first_index() == applied - 5 + 1
 
     run(scenario())

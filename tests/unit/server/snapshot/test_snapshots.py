@@ -47,10 +47,10 @@ def test_the_log_is_kept_while_snapshots_are_sent(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
-            creator, sender = server.snapshots._creator, server.snapshots._sender
-            assert not creator._is_log_needed(1)
+            compactor, sender = server.snapshots._log_compactor, server.snapshots._sender
+            assert not compactor._is_log_needed(1)
             sender.in_flight += 1
-            assert creator._is_log_needed(1)
+            assert compactor._is_log_needed(1)
             sender.in_flight -= 1
 
     run(scenario())

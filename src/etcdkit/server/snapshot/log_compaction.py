@@ -1,0 +1,138 @@
+"""Compacts the raft log in memory, independently of the snapshots on disk. The WAL keeps all entries.
+
+    removed ... | kept for a connected follower | catch-up entries | applied index | not applied yet
+
+Rules
+  * Every 100 applied entries, the log is cut down to the catch-up entries, and to a limit in bytes.
+  * The leader keeps more for a connected follower that is behind, up to a larger limit or the next snapshot on disk.
+    Under load the catch-up entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
+  * Nothing is removed that a follower needs after the snapshot that it gets (`send.py`).
+
+Upstream: EtcdServer.snapshotIfNeededAndCompactRaftLog (3.6), which counts only entries and does not look at followers.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from etcdkit.pb.raft_values import ConfState, Entry
+from etcdkit.raft.sizes import payload_size
+from etcdkit.raft.storage import MemoryStorage
+from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
+
+# The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
+STEP_ENTRIES: Final = 100
+STEP_BYTES: Final = 2 << 20
+# The default number of catch-up entries fits if they have 13 kB on average. It grows with the flag.
+CATCHUP_BYTES: Final = 64 << 20
+# The limit for a connected follower, as a multiple of that: about a second of the largest writes.
+FOLLOWER_FACTOR: Final = 4
+# The memory of an entry without its data: the object, its numbers, the head of its bytes.
+ENTRY_BYTES: Final = 150
+# Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.
+FREED_ENTRIES_MIN: Final = 200
+
+
+class _Mark(NamedTuple):
+    """The bytes of all entries that were counted up to an index."""
+
+    last_index: int
+    total_bytes: int
+
+
+class LogCompactor:
+    """Removes applied entries from the log in memory; see the top of the file."""
+
+    def __init__(
+        self,
+        storage: MemoryStorage,
+        *,
+        catchup_entries: int,
+        follower_indexes: Callable[[], list[int]],
+        is_log_needed: Callable[[int], bool],
+        schedule: Callable[[], None],
+    ) -> None:
+        """`follower_indexes`: for each connected follower, the index after which it needs the log.
+
+        `is_log_needed`: whether a follower needs the log up to an index, to continue after the snapshot that it gets.
+        `schedule` starts another turn, which calls `poll`.
+        """
+        self._storage = storage
+        self._catchup_entries = catchup_entries
+        self._catchup_bytes = max(CATCHUP_BYTES, CATCHUP_BYTES * catchup_entries // CATCHUP_ENTRIES_DEFAULT)
+        self._follower_indexes = follower_indexes
+        self._is_log_needed = is_log_needed
+        self._schedule = schedule
+        self._counted_index = storage.first_index() - 1
+        self._total_bytes = 0
+        # Invariant: ascending, one for each step; the first one is before the first entry of the log.
+        self._marks = [_Mark(self._counted_index, 0)]
+        self._dropped: list[Entry] = []  # removed from the log, and not freed yet
+
+    def poll(self, applied_index: int, conf_state: ConfState) -> None:
+        """Compact the log if that is due, and free some removed entries. Call it after each turn."""
+        if applied_index > self._counted_index and self._count(applied_index):
+            self._compact_step(applied_index, conf_state)
+        if self._dropped:
+            # More if there are many: under load, a turn brings a thousand new entries.
+            del self._dropped[-max(FREED_ENTRIES_MIN, len(self._dropped) // 32) :]
+            if self._dropped:
+                self._schedule()
+
+    def maybe_compact_behind(self, snapshot_index: int, conf_state: ConfState) -> int | None:
+        """Keep only the catch-up entries before a snapshot on disk. Return the last removed index, if there is one."""
+        index = snapshot_index - self._catchup_entries
+        self._describe_state(snapshot_index, conf_state)
+        return index if index > 1 and self._maybe_compact(index) else None
+
+    def _count(self, applied_index: int) -> bool:
+        """Add the bytes of newly applied entries; return whether a step is complete."""
+        storage, marks = self._storage, self._marks
+        if self._counted_index < storage.first_index() - 1:  # a snapshot of the leader has replaced the log
+            self._counted_index = storage.first_index() - 1
+            marks[:] = [_Mark(self._counted_index, self._total_bytes)]
+        known = len(marks)
+        while self._counted_index < applied_index:
+            entries = storage.entries(self._counted_index + 1, applied_index + 1, STEP_BYTES)
+            self._counted_index += len(entries)
+            self._total_bytes += payload_size(entries) + ENTRY_BYTES * len(entries)
+            index, total_bytes = marks[-1]
+            if self._counted_index - index >= STEP_ENTRIES or self._total_bytes - total_bytes >= STEP_BYTES:
+                marks.append(_Mark(self._counted_index, self._total_bytes))
+        return len(marks) > known
+
+    def _compact_step(self, applied_index: int, conf_state: ConfState) -> None:
+        offset = self._storage.first_index() - 1
+        index = max(applied_index - self._catchup_entries, self._index_within(self._catchup_bytes))
+        if index <= offset:
+            return
+        # A follower that is behind the whole log gets a snapshot anyway.
+        slowest = min((needed for needed in self._follower_indexes() if needed >= offset), default=index)
+        if slowest < index:
+            index = max(slowest, self._index_within(FOLLOWER_FACTOR * self._catchup_bytes))
+        self._describe_state(applied_index, conf_state)
+        self._maybe_compact(index)
+
+    def _index_within(self, bytes_max: int) -> int:
+        """Return the first mark's index after which the applied entries have at most `bytes_max`."""
+        assert bytes_max >= STEP_BYTES, "the entries after the last mark must fit"
+        at = bisect_left(self._marks, self._total_bytes - bytes_max, key=lambda mark: mark.total_bytes)
+        return self._marks[at].last_index
+
+    def _describe_state(self, index: int, conf_state: ConfState) -> None:
+        """Give raft a snapshot to offer to followers. It has no data: the state is exported when it is sent."""
+        if index > self._storage.snapshot().index:
+            self._storage.create_snapshot(index, conf_state, b"")
+
+    def _maybe_compact(self, index: int) -> bool:
+        """Remove the entries up to `index`; return False if they must stay."""
+        if index < self._storage.first_index():
+            return True
+        if self._is_log_needed(index):
+            return False
+        self._dropped += self._storage.compact(index)
+        passed = bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index)
+        del self._marks[: passed - 1]
+        return True
