@@ -10,7 +10,7 @@ PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
 UNIT_TESTS = tests/unit -m "not slow"
 # Between them they use every library that the product depends on.
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
-	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/test_http1.py \
+	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
 	embed/test_self_signed.py embed/settings/test_config_file.py) \
 	$(addprefix tests/compat/test_, ops_real.py slow_log_real.py gateway_streams_real.py::test_web_sockets)
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \

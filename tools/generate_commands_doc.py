@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl import table as ctl
-from etcdkit.cli.etcdctl.tree import Command
 from etcdkit.cli.etcdutl import table as utl
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "commands.md"

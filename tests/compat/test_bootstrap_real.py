@@ -28,7 +28,7 @@ from etcdkit.server.bootstrap.join_cluster import is_bootstrapped, join
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.recover import Folders, Identity, force, recover
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import (

@@ -36,7 +36,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.leases.forwarding import LeaseForwarding
 from etcdkit.server.membership.peer_requests import PeerHashes, PeerVersions, PromotionForwarding
 from etcdkit.state.members import Member
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 from tests.compat.both import Client, run_on_both
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME
-from etcdkit.cli.etcdctl.exits import Exit
 from etcdkit.cli.etcdutl.archive.folder import archive_name, is_pending, list_archives
 from etcdkit.cli.etcdutl.archive.lineage import read_histories
 from etcdkit.cli.etcdutl.archive.timeline import format_time

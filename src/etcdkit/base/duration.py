@@ -8,8 +8,9 @@ Upstream: Go's time.Duration.String and time.ParseDuration.
 
 from __future__ import annotations
 
-import re
 from typing import Final
+
+from etcdkit.base.go_text import INT64_MAX, GoError, quote_text
 
 _NANOSECONDS: Final = {
     "ns": 1,
@@ -21,52 +22,44 @@ _NANOSECONDS: Final = {
     "m": 60 * 1_000_000_000,
     "h": 3_600 * 1_000_000_000,
 }
-_NANOSECONDS_MAX: Final = (1 << 63) - 1
-_NUMBER: Final = re.compile(r"(\d*)(?:\.(\d*))?", re.ASCII)
-_UNIT: Final = re.compile(r"[^.\d]*", re.ASCII)
-
-
-class DurationError(ValueError):
-    """The text is not a duration; `str()` is Go's wording."""
 
 
 def parse_nanoseconds(text: str) -> int:
-    """Return the duration in nanoseconds."""
-    body = text[1:] if text[:1] in ("-", "+") else text
-    if body == "0":
+    """Return time.ParseDuration(text) in nanoseconds. Raise GoError."""
+    rest = text[1:] if text[:1] in ("+", "-") else text
+    sign = -1 if text[:1] == "-" else 1
+    if rest == "0":
         return 0
-    if not body:
-        raise DurationError(f"time: invalid duration {_quote(text)}")
+    if not rest:
+        raise GoError(f"time: invalid duration {quote_text(text)}")
     total = 0
-    while body:
-        value, body = _take_term(text, body)
-        total += value
-        if total > _NANOSECONDS_MAX:
-            raise DurationError(f"time: invalid duration {_quote(text)}")
-    return -total if text[0] == "-" else total
+    while rest:
+        whole, rest = _split_digits(rest)
+        fraction, rest = _split_digits(rest[1:]) if rest[:1] == "." else ("", rest)
+        if not whole and not fraction:
+            raise GoError(f"time: invalid duration {quote_text(text)}")
+        unit, rest = _split_unit(rest)
+        if not unit:
+            raise GoError(f"time: missing unit in duration {quote_text(text)}")
+        if unit not in _NANOSECONDS:
+            raise GoError(f"time: unknown unit {quote_text(unit)} in duration {quote_text(text)}")
+        scale = _NANOSECONDS[unit]
+        # int() refuses thousands of digits. Twenty are out of range, and digits after thirty add nothing.
+        whole, fraction = whole.lstrip("0")[:20], fraction[:30]
+        total += int(whole or "0") * scale + (int(fraction) * scale // 10 ** len(fraction) if fraction else 0)
+    if total > INT64_MAX:
+        raise GoError(f"time: invalid duration {quote_text(text)}")
+    return sign * total
 
 
-def _take_term(text: str, body: str) -> tuple[int, str]:
-    """Return the nanoseconds of the first number and unit of `body`, and what follows them."""
-    number = _NUMBER.match(body)
-    if number is None or not (number[1] or number[2]):
-        raise DurationError(f"time: invalid duration {_quote(text)}")
-    body = body[number.end() :]
-    match = _UNIT.match(body)
-    unit = match[0] if match is not None else ""
-    if not unit:
-        raise DurationError(f"time: missing unit in duration {_quote(text)}")
-    if unit not in _NANOSECONDS:
-        raise DurationError(f"time: unknown unit {_quote(unit)} in duration {_quote(text)}")
-    scale = _NANOSECONDS[unit]
-    fraction = number[2] or ""
-    value = int(number[1] or "0") * scale + (int(fraction) * scale // 10 ** len(fraction) if fraction else 0)
-    return value, body[len(unit) :]
+def _split_digits(text: str) -> tuple[str, str]:
+    rest = text.lstrip("0123456789")
+    return text[: len(text) - len(rest)], rest
 
 
-def parse_duration(text: str) -> float:
-    """Return the duration in seconds."""
-    return parse_nanoseconds(text) / 1e9
+def _split_unit(text: str) -> tuple[str, str]:
+    end = next((at for at, character in enumerate(text) if character in "0123456789."), len(text))
+    return text[:end], text[end:]
 
 
 def format_nanoseconds(nanoseconds: int) -> str:
@@ -96,7 +89,3 @@ def _decimal(value: int, scale: int) -> str:
     if not rest:
         return str(whole)
     return f"{whole}." + f"{rest:0{len(str(scale)) - 1}d}".rstrip("0")
-
-
-def _quote(text: str) -> str:
-    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from etcdkit.base.bool_texts import TRUE_TEXTS
+from etcdkit.base.go_text import TRUE_TEXTS
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.transport.grpc.keepalive import Keepalive
 

@@ -18,7 +18,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.server import Server
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, TlsClient
 
 OFF: Final = "false"

@@ -40,8 +40,8 @@ from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import has_store
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, Receiver, Timeouts
-from etcdkit.transport.peer_http import fetch
 
 # Upstream's peerDialTimeout: one second for the connection, plus an election timeout.
 DIAL_SECONDS_BASE: Final = 1.0

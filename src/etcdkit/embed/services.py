@@ -17,11 +17,11 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES, GrpcServer, ServerLimits
+from etcdkit.transport.http1.late_server import LateHttp
+from etcdkit.transport.http1.plain import BODY_BYTES_MAX
 from etcdkit.transport.http_bridge import AsgiApp, BridgedGrpc, HttpBridge
-from etcdkit.transport.late_http import LateHttp
 from etcdkit.transport.mux import RESERVED_BY_PEERS, Mux, ProtocolServer
 from etcdkit.transport.peer import PeerServer
-from etcdkit.transport.plain_http import BODY_BYTES_MAX
 
 if TYPE_CHECKING:
     from etcdkit.embed.web import Web

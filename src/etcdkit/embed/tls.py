@@ -22,7 +22,7 @@ from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import parse_url
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings
 from etcdkit.transport.tls.ciphers import lacks_http2_suite
 

@@ -21,7 +21,7 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_api import build_v2_api
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 
 
 class Web:

@@ -15,11 +15,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.go_text import quote
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_CONF_CHANGE_V2, Entry
 from etcdkit.raft.confchange import Change
-from etcdkit.raft.go_quote import quote
 
 TRANSITION_AUTO: Final = 0
 TRANSITION_JOINT_IMPLICIT: Final = 1
@@ -92,7 +92,7 @@ def describe_pb(change: raft_pb2.ConfChange | raft_pb2.ConfChangeV2) -> str:
     if isinstance(change, raft_pb2.ConfChange):
         parts.append(_describe_single(change.type, change.node_id))
         if change.context:
-            parts.append(f"context:{quote(change.context)}")
+            parts.append(f"context:{quote(change.context, hex_delete=True)}")
         if change.id:
             parts.append(f"id:{change.id}")
         return " ".join(parts)
@@ -100,7 +100,7 @@ def describe_pb(change: raft_pb2.ConfChange | raft_pb2.ConfChangeV2) -> str:
         parts.append(f"transition:{raft_pb2.ConfChangeTransition.Name(change.transition)}")
     parts.extend(f"changes:{{{_describe_single(single.type, single.node_id)}}}" for single in change.changes)
     if change.context:
-        parts.append(f"context:{quote(change.context)}")
+        parts.append(f"context:{quote(change.context, hex_delete=True)}")
     return " ".join(parts)
 
 

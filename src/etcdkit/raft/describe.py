@@ -7,6 +7,7 @@ Upstream: raft/util.go.
 
 from __future__ import annotations
 
+from etcdkit.base.go_text import quote
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Message, Snapshot
 from etcdkit.raft.change_codec import decode_entry
@@ -18,7 +19,6 @@ from etcdkit.raft.constants import (
     NO_MEMBER,
     ROLE_NAMES,
 )
-from etcdkit.raft.go_quote import quote
 from etcdkit.raft.read_only import ReadState
 from etcdkit.raft.ready import Ready, SoftState
 
@@ -44,7 +44,7 @@ def describe_entry(entry: Entry) -> str:
     kind = raft_pb2.EntryType.Name(entry.type)  # type: ignore[arg-type]
     text = f"{entry.term}/{entry.index} {kind}"
     if entry.type == ENTRY_NORMAL:
-        return f"{text} {quote(entry.data)}"
+        return f"{text} {quote(entry.data, hex_delete=True)}"
     changes = " ".join(describe_change(change) for change in decode_entry(entry).changes)
     return f"{text} {changes}" if changes else text
 

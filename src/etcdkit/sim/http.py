@@ -13,7 +13,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from etcdkit.sim.clock import ProcessLoop, Schedule
-from etcdkit.transport.peer_http import HttpAnswer
+from etcdkit.transport.http1.fetch import HttpAnswer
 
 Application = Callable[[Any, Any, Any], Awaitable[None]]
 # How long a connection to a member that is down takes to fail.
@@ -93,7 +93,7 @@ class HttpNetwork:
         headers: Mapping[str, str],
         respond: Callable[[HttpAnswer], None],
     ) -> None:
-        """Run the application for one request, as transport.http1 does."""
+        """Run the application for one request, as transport.http1.server does."""
         scope = {
             "type": "http",
             "method": method,

@@ -20,8 +20,8 @@ from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
 from etcdkit.transport.grpc.server import GrpcServer
+from etcdkit.transport.http1.plain import BODY_BYTES_MAX, http_date
 from etcdkit.transport.http2._nghttp2 import Session, Stream
-from etcdkit.transport.plain_http import BODY_BYTES_MAX, http_date
 
 Event = MutableMapping[str, Any]
 AsgiApp = Callable[

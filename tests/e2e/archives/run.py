@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl import main as etcdutl
 from etcdkit.cli.etcdutl.archive.folder import list_archives, parse_name
 from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, read_histories

@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdkit.base.duration import DurationError, format_duration, format_nanoseconds, parse_duration, parse_nanoseconds
+from etcdkit.base.duration import format_duration, format_nanoseconds, parse_nanoseconds
+from etcdkit.base.go_text import GoError
 
 
 @pytest.mark.parametrize(
@@ -35,7 +36,7 @@ def test_format(nanoseconds: int, text: str) -> None:
     ("text", "seconds"), [("0", 0.0), ("+5s", 5.0), ("1.5h", 5400.0), (".5s", 0.5), ("1.s", 1.0), ("1μs", 1e-6)]
 )
 def test_parse(text: str, seconds: float) -> None:
-    assert parse_duration(text) == seconds
+    assert parse_nanoseconds(text) / 1e9 == seconds
 
 
 @pytest.mark.parametrize(
@@ -52,7 +53,7 @@ def test_parse(text: str, seconds: float) -> None:
     ],
 )
 def test_refused(text: str, complaint: str) -> None:
-    with pytest.raises(DurationError) as caught:
+    with pytest.raises(GoError) as caught:
         parse_nanoseconds(text)
 
     assert str(caught.value) == complaint

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.pem import as_file, normalize_pem, read_blocks
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.tls import client_context
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.tls import client_context
 from etcdkit.client.options import make_ssl_context
 from tests.certificates import Authority
 

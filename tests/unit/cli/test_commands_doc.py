@@ -6,9 +6,9 @@ import shlex
 
 import pytest
 
+from etcdkit.cli.common.flags import FlagError, FlagSet
+from etcdkit.cli.common.tree import UnknownCommand, find
 from etcdkit.cli.etcdctl import table as ctl
-from etcdkit.cli.etcdctl.flags import FlagError, FlagSet
-from etcdkit.cli.etcdctl.tree import UnknownCommand, find
 from etcdkit.cli.etcdutl import table as utl
 from tests.compat import (
     test_etcdctl_auth_real,

@@ -14,7 +14,7 @@ from etcdkit.embed.dashboard import known_hosts, make_peer_channels
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.pb import rpc_pb2
-from etcdkit.transport.peer_http import HttpAnswer, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import running_services

@@ -15,8 +15,8 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.listeners import Listeners
 from etcdkit.transport.grpc.channel import Channel
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.mux import Mux
-from etcdkit.transport.peer_http import fetch
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS

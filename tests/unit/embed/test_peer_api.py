@@ -13,8 +13,8 @@ from etcdkit.pb.rpc_pb2 import LeaseGrantRequest
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
-from etcdkit.transport.http1 import HttpServer
-from etcdkit.transport.peer_http import HttpAnswer, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, fetch
+from etcdkit.transport.http1.server import HttpServer
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import run

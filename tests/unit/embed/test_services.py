@@ -15,8 +15,8 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.rpc_pb2 import PutRequest, RangeRequest
 from etcdkit.state.request import proposal as kinds
 from etcdkit.transport.grpc.channel import Channel
+from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from etcdkit.transport.mux import Mux
-from etcdkit.transport.peer_http import HttpAnswer, fetch
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import running_server, running_services
 from tests.unit.event_loop import run

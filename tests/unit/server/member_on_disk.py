@@ -35,8 +35,8 @@ from etcdkit.server.server import Server
 from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import InternalEncoder, Proposal
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork
-from etcdkit.transport.peer_http import fetch
 from tests.unit.event_loop import until
 from tests.unit.server.watched_files import WatchedSnapshotter, WatchedWal
 

@@ -17,8 +17,8 @@ from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
-from etcdkit.transport.http1 import HttpServer
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
+from etcdkit.transport.http1.server import HttpServer
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.event_loop import run, until
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall

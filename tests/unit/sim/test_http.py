@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdkit.sim.clock import ProcessLoop, Schedule
 from etcdkit.sim.http import HttpNetwork
-from etcdkit.transport.peer_http import HttpAnswer
+from etcdkit.transport.http1.fetch import HttpAnswer
 
 
 async def echo(scope: Any, receive: Any, send: Any) -> None:

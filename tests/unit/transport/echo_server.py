@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from tests.patience import PATIENCE_SECONDS

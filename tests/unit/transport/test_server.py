@@ -17,7 +17,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc import GrpcServer
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from tests.patience import PATIENCE_SECONDS

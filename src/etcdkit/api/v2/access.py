@@ -22,7 +22,7 @@ from etcdkit.api.v2.auth_records import GUEST, ROOT, Role, User
 from etcdkit.api.v2.auth_store import AuthStoreV2
 from etcdkit.api.v2.exchange import Refusal
 from etcdkit.base.log import log_warn
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 _READING: Final = ("GET", "HEAD")
 _SCHEME: Final = "basic "

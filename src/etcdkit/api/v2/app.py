@@ -26,7 +26,7 @@ from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
 from etcdkit.api.v2.members import MACHINES_PATH, MEMBERS_PATH, MembersHandler
 from etcdkit.api.v2.stats import STATS_PATH, StatsHandler
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 # Answers a request. Raise Gone.
 Serve = Callable[[HttpExchange, HttpRequest], Awaitable[None]]

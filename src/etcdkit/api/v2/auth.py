@@ -33,7 +33,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.server.membership.newer_members import V2Unsupported
 from etcdkit.state.v2store import V2Error
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 AUTH_PATH: Final = "/v2/auth"
 _METHODS: Final = ("GET", "PUT", "DELETE")

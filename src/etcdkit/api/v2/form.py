@@ -12,7 +12,7 @@ import re
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
-from etcdkit.raft.go_quote import quote
+from etcdkit.base.go_text import quote
 
 FORM_METHODS: Final = ("POST", "PUT", "PATCH")
 FORM_TYPE: Final = "application/x-www-form-urlencoded"
@@ -56,7 +56,7 @@ def _parse_query(text: bytes, form: Form) -> None:
             if bad is None:
                 form.setdefault(_unescape(name), _unescape(value))
             elif not error:
-                error = f"invalid URL escape {quote(bad.string[bad.start() : bad.start() + 3])}"
+                error = f"invalid URL escape {quote(bad.string[bad.start() : bad.start() + 3], hex_delete=True)}"
     if error:
         raise FormError(error)
 

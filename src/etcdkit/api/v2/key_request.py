@@ -10,12 +10,12 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.api.v2.form import Form, FormError, parse_form
-from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.state.v2store import V2Error
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.store import KEYS_NAMESPACE, clean_path
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 PREFIX: Final = "/v2/keys"
 

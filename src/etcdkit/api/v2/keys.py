@@ -28,7 +28,7 @@ from etcdkit.state.v2store.codec import encode_answer, encode_string
 from etcdkit.state.v2store.event import COMPARE_AND_SWAP, CREATE, SET, UPDATE
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.store import KEYS_NAMESPACE
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 METHODS: Final = ("HEAD", "GET", "PUT", "POST", "DELETE")
 _HIDING_ACTIONS: Final = frozenset((SET, COMPARE_AND_SWAP, CREATE, UPDATE))

@@ -32,7 +32,7 @@ from etcdkit.server.membership.leader_view import LeaderView
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.v2store.codec import encode_string
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 MEMBERS_PATH: Final = "/v2/members"
 MACHINES_PATH: Final = "/v2/machines"

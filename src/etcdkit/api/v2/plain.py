@@ -15,7 +15,7 @@ from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
 from etcdkit.state.v2store import V2Store
-from etcdkit.transport.plain_http import HttpRequest, PlainAnswer, PlainReply, date_line
+from etcdkit.transport.http1.plain import HttpRequest, PlainAnswer, PlainReply, date_line
 
 # Size limit of a cached response. At most a thousand are kept.
 REMEMBERED_BYTES_MAX: Final = 4096

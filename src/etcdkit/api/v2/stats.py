@@ -24,8 +24,8 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.codec import encode_stats, encode_time
+from etcdkit.transport.http1.plain import HttpRequest
 from etcdkit.transport.peer import PeerNetwork
-from etcdkit.transport.plain_http import HttpRequest
 
 STATS_PATH: Final = "/v2/stats/"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import split_host_port
 from etcdkit.embed.settings.validate import TLS_VERSIONS

@@ -13,8 +13,8 @@ from collections.abc import Coroutine, Sequence
 from typing import Final
 
 from etcdkit.base.log import build_logger, close_logger, log_info
+from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.embed.settings.errors import StartError
 
 EXIT_OK: Final = 0

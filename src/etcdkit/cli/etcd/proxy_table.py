@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, UINT, UINT32, CommandFlag
+from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, UINT, UINT32, CommandFlag
 
 GATEWAY_FLAGS: Final = (
     CommandFlag("listen-addr", STRING, "127.0.0.1:23790", "listen address"),

@@ -11,8 +11,8 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import quote_text
+from etcdkit.base.go_text import quote_text
+from etcdkit.cli.common.exits import ERROR, Exit
 
 # Go's exit code of a command that was ended by a signal is -1.
 SIGNALED: Final = 255

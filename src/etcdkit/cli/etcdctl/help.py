@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from typing import Final
 
 from etcdkit.base.version import CLUSTER_VERSION, VERSION
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, STRINGS, CommandFlag
+from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl.table import ROOT, flags_of, inherited_flags, own_flags
-from etcdkit.cli.etcdctl.tree import Command
 
 API_VERSION: Final = CLUSTER_VERSION.rpartition(".")[0]
 TAB_COLUMNS: Final = 8

@@ -10,7 +10,7 @@ import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.exits import ERROR, Exit
 
 
 class Interrupted(Exit):

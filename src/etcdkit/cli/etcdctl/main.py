@@ -16,12 +16,12 @@ from importlib import import_module
 from typing import Final, NoReturn, Protocol, cast
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import ERROR, OK, Exit
-from etcdkit.cli.etcdctl.flags import FlagError, FlagSet
-from etcdkit.cli.etcdctl.output import die_of_closed_output
+from etcdkit.cli.common.exits import ERROR, OK, Exit
+from etcdkit.cli.common.flags import FlagError, FlagSet
+from etcdkit.cli.common.output import die_of_closed_output
+from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
-from etcdkit.cli.etcdctl.tree import Command, UnknownCommand, find
 
 API_VARIABLE: Final = "ETCDCTL_API"
 
@@ -93,7 +93,7 @@ def _end(code: int) -> NoReturn:
 def run(words: list[str]) -> int:
     """Run one command line. Raises Exit for every failure."""
     if words and words[0].startswith("__complete"):
-        from etcdkit.cli.completion import print_choices
+        from etcdkit.cli.common.completion import print_choices
 
         print_choices(ROOT, inherited_flags, words)
         return OK

@@ -14,7 +14,7 @@ import os
 from math import ceil
 from typing import Final
 
-from etcdkit.cli.etcdctl.go_text import format_duration
+from etcdkit.base.duration import format_nanoseconds
 
 REFRESH_SECONDS: Final = 0.2
 
@@ -38,7 +38,7 @@ class ProgressBar:
     def last_text(self, done: int, now: float) -> str:
         """Return the bar at its end, with a newline."""
         self._done = done
-        return self._text(" " + format_duration(int(now - self._began) * 1_000_000_000)) + "\n"
+        return self._text(" " + format_nanoseconds(int(now - self._began) * 1_000_000_000)) + "\n"
 
     def _estimate(self, now: float) -> str:
         if not self._done:

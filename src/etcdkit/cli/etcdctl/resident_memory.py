@@ -6,7 +6,7 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, exchange
+from etcdkit.cli.common.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import Url
 

@@ -13,15 +13,15 @@ from collections.abc import Mapping, MutableMapping
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_CONNECTION, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import INT, ParsedFlags
-from etcdkit.cli.etcdctl.go_text import GoError
+from etcdkit.base.go_text import GoError
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 
 if TYPE_CHECKING:
     import ssl
 
-    from etcdkit.cli.etcdctl.printer.base import Printer
+    from etcdkit.cli.common.printer.base import Printer
     from etcdkit.client.rpc.aio import AsyncRpcClient
     from etcdkit.client.rpc.client import RpcClient
 
@@ -169,7 +169,7 @@ class Session:
         if not (cert or key or authority or server_name) and self.flags.boolean(side + "insecure-transport"):
             if verify or not any(text.startswith("https:") for text in self.endpoints):
                 return None
-        from etcdkit.cli.etcdctl.tls import client_context
+        from etcdkit.cli.common.tls import client_context
 
         return client_context(cert=cert, key=key, authority=authority, verify=verify)
 
@@ -177,7 +177,7 @@ class Session:
         """Return the printer for the selected format."""
         if self._printer is None:
             self.settle()
-            from etcdkit.cli.etcdctl.printer.choice import FORMATS, make_printer
+            from etcdkit.cli.common.printer.choice import FORMATS, make_printer
 
             if self.format not in FORMATS:
                 raise Exit(BAD_FEATURE, "unsupported output format")
@@ -234,7 +234,7 @@ class Session:
         domain = self.flags.string("discovery-srv")
         if not domain:
             return []
-        from etcdkit.cli.discovery import find_endpoints
+        from etcdkit.cli.common.discovery import find_endpoints
         from etcdkit.embed.discovery.dns import LookupFailed
 
         is_insecure = self.flags.boolean("insecure-discovery")
@@ -250,7 +250,7 @@ class Session:
         for name, text in from_environment.items():
             if name in used or name in self.own_variables:
                 continue
-            from etcdkit.cli.etcdctl.zap import log_line
+            from etcdkit.cli.common.zap import log_line
 
             if name in given:
                 self.print_error(
@@ -281,9 +281,9 @@ class Session:
             elif flag.kind == INT:
                 shown = str(value)
             elif isinstance(value, int):
-                from etcdkit.cli.etcdctl.go_text import format_duration
+                from etcdkit.base.duration import format_nanoseconds
 
-                shown = format_duration(value)
+                shown = format_nanoseconds(value)
             else:
                 shown = value if isinstance(value, str) else f"[{','.join(value)}]"
             lines.append(f"{variable_of(flag.name)}={shown}\n")
@@ -296,7 +296,7 @@ class Session:
         if not password:
             user, colon, password = user.partition(":")
             if not colon:
-                from etcdkit.cli.etcdctl.password import ask
+                from etcdkit.cli.common.password import ask
 
                 password = os.fsdecode(ask("Destination Password: " if side else "Password: "))
                 self.flags.set(side + "password", password)  # for further clients
@@ -313,7 +313,7 @@ class _Reporter:
         self._iso_time = iso_time
 
     def __call__(self, attempts: int, error: EtcdError) -> None:
-        from etcdkit.cli.etcdctl.zap import log_line
+        from etcdkit.cli.common.zap import log_line
         from etcdkit.client.rpc.endpoint import Endpoint
         from etcdkit.client.rpc.errors import rpc_text
 

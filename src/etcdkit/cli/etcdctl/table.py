@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.completion_command import completion_command
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagSet
+from etcdkit.cli.common.completion_command import completion_command
+from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagSet
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
 from etcdkit.cli.etcdctl.table_clusters import CHECK, MAKE_MIRROR
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
-from etcdkit.cli.etcdctl.tree import Command
 
 HELP_FLAG_SHORTHAND: Final = "h"
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 
 AUTH: Final = Command(
     "auth",

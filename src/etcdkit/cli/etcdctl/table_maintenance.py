@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
 
 CLUSTER_FLAG: Final = CommandFlag("cluster", BOOL, "false", "ask all members of the cluster's member list")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from etcdkit.cli.common.http import V2Response
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.http import V2Response
 
 
 def read_record(answer: V2Response) -> dict[str, Any]:

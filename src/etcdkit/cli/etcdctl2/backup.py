@@ -26,9 +26,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.go_text import quote_text
 from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.cli.etcdctl.go_text import quote_text
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.repair.data_dir import DataDir

@@ -15,8 +15,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRINGS, CommandFlag, FlagError, FlagSet, FlagValue, ParsedFlags
-from etcdkit.cli.etcdctl.go_text import GoError, quote_text
+from etcdkit.base.go_flags import invalid_value_text, short_reason, take_flags
+from etcdkit.base.go_text import GoError
+from etcdkit.cli.common.flags import STRINGS, CommandFlag, FlagError, FlagSet, FlagValue, ParsedFlags
 
 
 class TwoForms(FlagError):
@@ -97,13 +98,12 @@ class _Parser:
         self._used_names: set[str] = set()
 
     def run(self, words: Sequence[str]) -> None:
-        left = list(words)
-        while left and len(left[0]) > 1 and left[0].startswith("-"):
-            word = left.pop(0)
-            if word == "--":
-                break
-            self._parse_flag(word, left)
-        self.parsed.arguments = left
+        self.parsed.arguments = list(words)
+        try:
+            for name, flag, text in take_flags(self.parsed.arguments, self.by_name):
+                self._set(name, flag, text)
+        except GoError as error:
+            raise FlagError(str(error)) from None
 
     def check_forms(self) -> None:
         """Raise TwoForms if both names of a flag were used."""
@@ -111,24 +111,9 @@ class _Parser:
             if flag.shorthand and {flag.name, flag.shorthand} <= self._used_names:
                 raise TwoForms(f"Cannot use two forms of the same flag: {flag.shorthand} {flag.name}")
 
-    def _parse_flag(self, word: str, left: list[str]) -> None:
-        body = word[2:] if word.startswith("--") else word[1:]
-        if not body or body[0] in "-=":
-            raise FlagError(f"bad flag syntax: {word}")
-        name, equals, text = body.partition("=")
-        flag = self.by_name.get(name)
-        if flag is None:
-            raise FlagError(f"flag provided but not defined: -{name}")
-        if not equals and flag.kind == BOOL:
-            text = "true"
-        elif not equals:
-            if not left:
-                raise FlagError(f"flag needs an argument: -{name}")
-            text = left.pop(0)
+    def _set(self, name: str, flag: CommandFlag, text: str) -> None:
         try:
             self.parsed.set(flag.name, text)
         except GoError as error:
-            reason = "value out of range" if str(error).endswith("value out of range") else "parse error"
-            kind, preposition = ("boolean value", "for") if flag.kind == BOOL else ("value", "for flag")
-            raise FlagError(f"invalid {kind} {quote_text(text)} {preposition} -{name}: {reason}") from None
+            raise FlagError(f"{invalid_value_text(name, flag, text)}: {short_reason(error)}") from None
         self._used_names.add(name)

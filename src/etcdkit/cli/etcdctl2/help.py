@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from etcdkit.base.go_text import quote_text
 from etcdkit.base.version import VERSION
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
-from etcdkit.cli.etcdctl.go_text import quote_text
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.flags import names_of
 
 INDENT: Final = "   "

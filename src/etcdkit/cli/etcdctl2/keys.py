@@ -10,9 +10,9 @@ from posixpath import normpath
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlencode
 
+from etcdkit.cli.common.http import V2Response
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import FORM, ClientError, ClientV2, V2ClientRequest
-from etcdkit.cli.etcdctl2.http import V2Response
 
 KEYS_PATH: Final = "/v2/keys"
 INVALID_JSON: Final = "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint"

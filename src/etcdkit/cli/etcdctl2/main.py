@@ -14,8 +14,8 @@ from importlib import import_module
 from typing import Final, Protocol, cast
 
 from etcdkit.base.version import VERSION
-from etcdkit.cli.etcdctl.flags import FlagError, ParsedFlags
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import FlagError, ParsedFlags
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NO_HELP_TOPIC, OK, Failure, plain_line, server_error_line
 from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags

@@ -15,9 +15,9 @@ from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.go_text import UINT64_MAX
+from etcdkit.base.go_text import UINT64_MAX
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2
 from etcdkit.cli.etcdctl2.exits import BAD_CONNECTION, SERVER_ERROR, error_line, plain_line
 from etcdkit.cli.etcdctl2.members import NO_ENDPOINTS, V2MembersClient
@@ -162,7 +162,7 @@ class V2Session:
         domain = self._setting("discovery-srv")
         if not domain:
             return []
-        from etcdkit.cli.discovery import find_endpoints
+        from etcdkit.cli.common.discovery import find_endpoints
         from etcdkit.embed.discovery.dns import LookupFailed
 
         is_insecure = self._is_insecure_discovery()
@@ -176,7 +176,7 @@ class V2Session:
 
     def _make_context(self) -> ssl.SSLContext:
         if self._context is None:
-            from etcdkit.cli.etcdctl.tls import client_context
+            from etcdkit.cli.common.tls import client_context
 
             cert, key, authority = self._tls_files()
             self._context = client_context(cert=cert, key=key, authority=authority, verify=True)
@@ -195,7 +195,7 @@ def split_user(text: str, question: str) -> tuple[str, str]:
 
 def ask_password(question: str) -> str:
     """Ask for a password without showing the input."""
-    from etcdkit.cli.etcdctl.password import ask
+    from etcdkit.cli.common.password import ask
 
     return os.fsdecode(ask(question).strip())
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, DURATION, INT, STRING, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl2.flags import RepeatedFlag
 
 HELP_FLAG: Final = CommandFlag("help", BOOL, "false", "show this help", "h")

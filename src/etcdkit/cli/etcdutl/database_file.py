@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import shlex
 
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.exits import ERROR, Exit
 
 
 def check_exists(path: str) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, UINT, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, INT, STRING, UINT, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.table import WRITE_OUT, own_flags
 
 NAME_COLUMNS_MIN: Final = 11

@@ -11,10 +11,10 @@ import sys
 from importlib import import_module
 from typing import Protocol, cast
 
-from etcdkit.cli.etcdctl.exits import ERROR, OK, Exit
-from etcdkit.cli.etcdctl.flags import FlagError, FlagSet, ParsedFlags
-from etcdkit.cli.etcdctl.output import die_of_closed_output
-from etcdkit.cli.etcdctl.tree import Command, UnknownCommand, find
+from etcdkit.cli.common.exits import ERROR, OK, Exit
+from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.common.output import die_of_closed_output
+from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, ROOT_FLAGS, WRITE_OUT, flags_of
 
@@ -39,7 +39,7 @@ def main() -> int:
 def run(words: list[str]) -> int:
     """Run one command line. Raises Exit for every failure."""
     if words and words[0].startswith("__complete"):
-        from etcdkit.cli.completion import print_choices
+        from etcdkit.cli.common.completion import print_choices
 
         print_choices(ROOT, lambda path: [WRITE_OUT], words)
         return OK

@@ -9,8 +9,8 @@ import os
 from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.backup.v2_keys import HOW_TO_SAVE
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.advice import HOW_TO_SAVE
+from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdutl.archive.folder import append_digest
 from etcdkit.cli.etcdutl.rescue_report import report_of
 from etcdkit.cli.etcdutl.session import print_error

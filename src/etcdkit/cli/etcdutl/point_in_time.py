@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdutl.archive.folder import Archive, append_digest, list_archives
 from etcdkit.cli.etcdutl.archive.history import (
     History,

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.zap import console_line
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import check_not_left_behind
 from etcdkit.cli.etcdutl.rescue_report import report_of
 from etcdkit.embed.settings.config import Config

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, UINT, CommandFlag
+from etcdkit.cli.common.flags import BOOL, STRING, UINT, CommandFlag
 
 APPLY_UNCERTAIN: Final = CommandFlag(
     "apply-uncertain", BOOL, "false", "of a damaged data directory: also apply requests that may have been refused"

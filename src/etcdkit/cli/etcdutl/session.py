@@ -6,12 +6,12 @@ import os
 import sys
 from typing import TYPE_CHECKING
 
-from etcdkit.cli.etcdctl.exits import BAD_FEATURE, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.printer.choice import FORMATS, make_printer
+from etcdkit.cli.common.exits import BAD_FEATURE, Exit
+from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.common.printer.choice import FORMATS, make_printer
 
 if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.printer.base import Printer
+    from etcdkit.cli.common.printer.base import Printer
 
 
 class OfflineSession:

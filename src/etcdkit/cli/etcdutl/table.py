@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.completion_command import completion_command
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag, FlagSet
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.completion_command import completion_command
+from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag, FlagSet
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
 from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.etcdctl.flags import BOOL, INT, STRING, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, INT, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 
 DATA_DIR: Final = CommandFlag("data-dir", STRING, "", "data directory of the stopped member")
 WAL_DIR: Final = CommandFlag("wal-dir", STRING, "", "folder of its log, when not in --data-dir")

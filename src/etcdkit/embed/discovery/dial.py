@@ -17,14 +17,15 @@ import ssl
 from http.client import responses
 from urllib.parse import SplitResult, unquote
 
-from etcdkit.transport.http_client import ClientConnection, WholeAnswer
-from etcdkit.transport.http_message import HttpFailed, format_head
-from etcdkit.transport.peer_http import PORTS
+from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.fetch import PORTS
+from etcdkit.transport.http1.message import HttpFailed
+from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import Credentials, TlsSettings
 
 
 class DiscoveryDialler:
-    """Opens connections for `peer_http.fetch`."""
+    """Opens connections for `http1.fetch`."""
 
     def __init__(self, log: logging.Logger) -> None:
         self._credentials = Credentials(TlsSettings(), log)
@@ -66,7 +67,7 @@ async def _tunnel(connection: ClientConnection, proxy: SplitResult, target: Spli
     host = f"[{target.hostname}]" if ":" in (target.hostname or "") else target.hostname
     where = f"{host}:{port_of(target)}"
     reader = WholeAnswer()
-    connection.ask(format_head("CONNECT", where, {"Host": where, **proxy_authorization(proxy)}), reader)
+    connection.ask(format_head("CONNECT", where, {"Host": where, **proxy_authorization(proxy)}.items()), reader)
     try:
         status = (await reader.wait()).status
     except HttpFailed as error:

@@ -29,7 +29,7 @@ from etcdkit.server.bootstrap.new_cluster import plan_members
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.bootstrap.version_check import Ask
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 
 Cluster = Mapping[str, tuple[str, ...]]
 

@@ -23,7 +23,7 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, SIZE_MAX, Backoff, Refused
 from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
 from etcdkit.embed.settings.urls import UrlError, parse_url
-from etcdkit.transport.peer_http import HttpAnswer, HttpFailed, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch
 
 # Upstream's client.DefaultRequestTimeout.
 REQUEST_SECONDS_MAX: Final = 5.0

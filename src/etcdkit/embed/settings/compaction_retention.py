@@ -11,10 +11,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.base.duration import DurationError, parse_nanoseconds
+from etcdkit.base.duration import parse_nanoseconds
+from etcdkit.base.go_text import GoError, read_integer
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.flags import read_go_integer
 
 PERIODIC: Final = "periodic"
 REVISION: Final = "revision"
@@ -38,7 +38,7 @@ def read_compaction_retention(config: Config) -> CompactionRetention:
     if count is None:
         try:
             count = parse_nanoseconds(text)
-        except DurationError as error:
+        except GoError as error:
             raise StartError(f"error parsing CompactionRetention: {error}") from None
         if count < 0:  # 3.5.1 accepts it and crashes later (GHSA-pm3m-32r3-7mfh)
             raise StartError(f'error parsing CompactionRetention: negative duration "{text}"')
@@ -53,4 +53,4 @@ def _read_decimal(text: str) -> int | None:
     """Return the number as strconv.Atoi reads it; None if it is invalid or negative."""
     if not text.removeprefix("+").isdigit() or not text.isascii():
         return None
-    return read_go_integer(text.removeprefix("+").lstrip("0") or "0", is_signed=False)
+    return read_integer(text.removeprefix("+").lstrip("0") or "0", 0, signed=False)

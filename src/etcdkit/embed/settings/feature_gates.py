@@ -7,12 +7,11 @@ Upstream: pkg/featuregate, server/features.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS, quote_text
 
 ALPHA: Final = "ALPHA"
 BETA: Final = "BETA"
@@ -71,7 +70,7 @@ def _parse_pair(pair: str) -> tuple[str, bool]:
     if not equals:
         raise ValueError(f"missing bool value for {name}")
     if value not in TRUE_TEXTS and value not in FALSE_TEXTS:
-        quoted = json.dumps(value, ensure_ascii=False)
+        quoted = quote_text(value)
         raise ValueError(f"invalid value of {name}={value}, err: strconv.ParseBool: parsing {quoted}: invalid syntax")
     return name, value in TRUE_TEXTS
 

@@ -1,26 +1,20 @@
 """Command line parser: reads flags like Go's flag package, with the same error texts.
 
-    -name x   --name x   -name=x   --name=x      all the same
-    --pre-vote   --pre-vote=false                a boolean takes its value after `=` only
-    --                                           ends the flags, as does the first argument that is not a flag
-
 The result, ParsedServerFlags, only stores the given values; `precedence` makes a Config of it.
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
-from etcdkit.base.duration import DurationError, parse_nanoseconds
+from etcdkit.base.duration import parse_nanoseconds
+from etcdkit.base.go_flags import UndefinedFlag, invalid_value_text, short_reason, take_flags
+from etcdkit.base.go_text import GoError, parse_bool, parse_int, parse_uint, quote_text
 from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, ServerFlag
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
-PARSE_ERROR: Final = "parse error"
-RANGE_ERROR: Final = "value out of range"
 INVALID_VALUE: Final = "invalid value"
 
 # [lowest, highest] value of each integer kind; Go's int and uint have 64 bits here.
@@ -62,37 +56,15 @@ class ParsedServerFlags:
 def parse_arguments(arguments: Sequence[str]) -> ParsedServerFlags:
     """Parse the arguments that follow the program's name."""
     parsed = ParsedServerFlags()
-    rest = list(arguments)
-    while rest:
-        argument = rest[0]
-        if len(argument) < 2 or argument[0] != "-":
-            break
-        del rest[0]
-        if argument == "--":
-            break
-        _parse_one(parsed, argument, rest)
-    parsed.positional = rest
+    parsed.positional = list(arguments)
+    try:
+        for name, flag, text in take_flags(parsed.positional, BY_NAME):
+            _set(parsed, flag, text, invalid_value_text(name, flag, text))
+    except GoError as error:
+        if isinstance(error, UndefinedFlag) and error.name in ("help", "h"):
+            raise HelpWanted from None
+        raise UsageError(str(error)) from None
     return parsed
-
-
-def _parse_one(parsed: ParsedServerFlags, argument: str, rest: list[str]) -> None:
-    name = argument[2:] if argument.startswith("--") else argument[1:]
-    if not name or name[0] in "-=":
-        raise UsageError(f"bad flag syntax: {argument}")
-    name, equals, text = name.partition("=")
-    flag = BY_NAME.get(name)
-    if flag is None:
-        if name in ("help", "h"):
-            raise HelpWanted
-        raise UsageError(f"flag provided but not defined: -{name}")
-    if flag.is_boolean:
-        _set(parsed, flag, text if equals else "true", f"invalid boolean value {quote(text)} for -{name}")
-        return
-    if not equals:
-        if not rest:
-            raise UsageError(f"flag needs an argument: -{name}")
-        text = rest.pop(0)
-    _set(parsed, flag, text, f"invalid value {quote(text)} for flag -{name}")
 
 
 def _set(parsed: ParsedServerFlags, flag: ServerFlag, text: str, complaint: str) -> None:
@@ -115,12 +87,8 @@ def parse_value(flag: ServerFlag, text: str) -> object:
     kind = flag.kind
     if kind in ("string", "gates"):
         return text
-    if kind == "bool":
-        return parse_bool(text)
-    if kind in NUMBER_RANGES:
-        return _parse_number(kind, text)
-    if kind == "duration":
-        return _parse_duration(text)
+    if kind in ("bool", "duration") or kind in NUMBER_RANGES:
+        return _parse_scalar(kind, text)
     if kind in ("urls", "urls-or-star"):
         return _parse_url_list(flag, text)
     if kind == "strings":
@@ -130,53 +98,21 @@ def parse_value(flag: ServerFlag, text: str) -> object:
     assert kind == "select", kind
     if text not in flag.choices:
         # Only this flag's error quotes the value.
-        raise ValueError(f"{INVALID_VALUE} {quote(text)}" if flag.name == "v2-deprecation" else INVALID_VALUE)
+        raise ValueError(f"{INVALID_VALUE} {quote_text(text)}" if flag.name == "v2-deprecation" else INVALID_VALUE)
     return text
 
 
-def parse_bool(text: str) -> bool:
-    if text in TRUE_TEXTS:
-        return True
-    if text in FALSE_TEXTS:
-        return False
-    raise ValueError(PARSE_ERROR)
-
-
-def _parse_number(kind: str, text: str) -> int:
-    lowest, highest = NUMBER_RANGES[kind]
-    number = read_go_integer(text, is_signed=lowest < 0)
-    if number is None:
-        raise ValueError(_unsigned_32(text, "invalid syntax") if kind == "uint32" else PARSE_ERROR)
-    if not lowest <= number <= highest:
-        raise ValueError(_unsigned_32(text, RANGE_ERROR) if kind == "uint32" else RANGE_ERROR)
-    return number
-
-
-def _unsigned_32(text: str, reason: str) -> str:
-    """Return the error text of a 32-bit flag: only for this kind, etcd passes on the text of strconv."""
-    return f"strconv.ParseUint: parsing {quote(text)}: {reason}"
-
-
-def read_go_integer(text: str, *, is_signed: bool) -> int | None:
-    """Return the integer as strconv reads it with base 0 (0x, 0o, 0b, leading 0 for octal, underscores), or None."""
-    sign, body = (text[0], text[1:]) if is_signed and text[:1] in ("-", "+") else ("", text)
-    # int() accepts spaces around a number, Go does not.
-    if not body or not body.isascii() or not body[0].isdigit() or not body[-1].isalnum():
-        return None
-    if len(body) > 1 and body[0] == "0" and (body[1].isdigit() or body[1] == "_"):
-        body = "0o" + body[1:].removeprefix("_")
+def _parse_scalar(kind: str, text: str) -> float:
+    if kind == "uint32":
+        return parse_uint(text, 0, bits=32)  # Only for this kind, etcd passes on the text of strconv.
     try:
-        number = int(body, 0)
-    except ValueError:
-        return None
-    return -number if sign == "-" else number
-
-
-def _parse_duration(text: str) -> float:
-    try:
-        return parse_nanoseconds(text) / 1e9
-    except DurationError:
-        raise ValueError(PARSE_ERROR) from None
+        if kind == "bool":
+            return parse_bool(text)
+        if kind == "duration":
+            return parse_nanoseconds(text) / 1e9
+        return parse_int(text, 0) if NUMBER_RANGES[kind][0] < 0 else parse_uint(text, 0)
+    except GoError as error:
+        raise ValueError(short_reason(error)) from None
 
 
 def _parse_url_list(flag: ServerFlag, text: str) -> tuple[str, ...]:
@@ -190,8 +126,3 @@ def _parse_url_list(flag: ServerFlag, text: str) -> tuple[str, ...]:
         return parse_urls(text)
     except UrlError as error:
         raise ValueError(str(error)) from None
-
-
-def quote(text: str) -> str:
-    """Return the text in quotes, as Go's %q writes it."""
-    return json.dumps(text, ensure_ascii=False)

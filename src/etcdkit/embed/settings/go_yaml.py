@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import yaml
 
-from etcdkit.embed.settings.flags import read_go_integer
+from etcdkit.base.go_text import read_integer
 
 # libyaml's loader is faster, and its error texts are those of etcd; all common builds of PyYAML include it.
 _Base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -97,7 +97,7 @@ def read_plain(text: str) -> object:
     if text in _NO_NUMBERS:
         raise ValueError(f"json: unsupported value: {_NO_NUMBERS[text]}")
     digits = text.replace("_", "") if text[0] in "+-.0123456789" else ""
-    number = read_go_integer(digits, is_signed=True)
+    number = read_integer(digits, 0, signed=True)
     if number is not None and _INT64_MIN <= number <= _UINT64_MAX:
         return number
     value = float(digits) if _FLOAT.fullmatch(digits) else math.inf

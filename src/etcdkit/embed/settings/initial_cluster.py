@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from etcdkit.base.white_space import SPACES
+from etcdkit.base.go_text import SPACES
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import UrlError, parse_urls

@@ -14,8 +14,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
+from etcdkit.base.go_text import SPACES
 from etcdkit.base.socket_name import certificate_name
-from etcdkit.base.white_space import SPACES
 
 SCHEMES: Final = ("http", "https", "unix", "unixs")
 SOCKET_SCHEMES: Final = ("unix", "unixs")

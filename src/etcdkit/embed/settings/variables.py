@@ -12,10 +12,11 @@ import logging
 from collections.abc import Mapping
 from typing import Final
 
+from etcdkit.base.go_text import quote_text
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import ConfigError, ShadowedVariable
 from etcdkit.embed.settings.flag_table import BY_NAME
-from etcdkit.embed.settings.flags import ParsedServerFlags, choices_text, quote
+from etcdkit.embed.settings.flags import ParsedServerFlags, choices_text
 
 PREFIX: Final = "ETCD_"
 CONFIG_FILE_VARIABLE: Final = "ETCD_CONFIG_FILE"
@@ -41,7 +42,7 @@ def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log
         try:
             parsed.set(flag, text)
         except ValueError as error:
-            fault = ConfigError(f"invalid value {quote(text)} for {flag.variable}: {error}", choices_text(flag))
+            fault = ConfigError(f"invalid value {quote_text(text)} for {flag.variable}: {error}", choices_text(flag))
             continue
         log_info(log, "recognized and used environment variable", variable_name=flag.variable, variable_value=text)
     _check_others(variables, given=given, used=used, log=log)

@@ -32,7 +32,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import MemberChannels
 from etcdkit.proxy.grpc.metrics import ProxyMetrics
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import TlsClient
 
 # As upstream: the key that is read and watched, and how long that may take.

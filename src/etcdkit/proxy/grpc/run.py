@@ -32,7 +32,7 @@ from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.proxy.grpc.security import SelfSigned, client_credentials, member_credentials
 from etcdkit.proxy.grpc.watch import WatchProxy
 from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.http_bridge import AsgiApp, BridgedGrpc, HttpBridge
 from etcdkit.transport.listener import PORT_MAX, Listener
 from etcdkit.transport.mux import Mux

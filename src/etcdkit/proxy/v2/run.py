@@ -20,7 +20,7 @@ from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director
 from etcdkit.proxy.v2.members import FILE_NAME, KnownMembers, read_cluster_file
 from etcdkit.proxy.v2.upstream import Upstream, UpstreamTimeouts
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 

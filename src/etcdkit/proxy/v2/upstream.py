@@ -15,8 +15,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.transport.http_message import AnswerParser
-from etcdkit.transport.peer_http import open_streams, split_url
+from etcdkit.transport.http1.fetch import open_streams, split_url
+from etcdkit.transport.http1.message import AnswerParser
+from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import TlsClient
 
 READ_BYTES: Final = 64 * 1024
@@ -116,16 +117,19 @@ class UpstreamConnection:
         return not self.reader.at_eof() and not self._writer.is_closing()
 
     async def write(self, request: ProxiedRequest, timeout_seconds: float | None) -> None:
-        lines = [b"%s %s HTTP/1.1" % (request.method.encode(), request.target)]
-        lines += [b"%s: %s" % header for header in request.headers]
+        fields = [(_text(name), _text(value)) for name, value in request.headers]
         if request.body or request.method in ("POST", "PUT", "PATCH"):
-            lines.append(b"content-length: %d" % len(request.body))
-        self._writer.write(b"\r\n".join([*lines, b"", request.body]))
+            fields.append(("content-length", str(len(request.body))))
+        self._writer.write(format_head(request.method, _text(request.target), fields) + request.body)
         async with asyncio.timeout(timeout_seconds):
             await self._writer.drain()
 
     def abort(self) -> None:
         self._writer.transport.abort()
+
+
+def _text(data: bytes) -> str:
+    return data.decode("utf-8", "surrogateescape")
 
 
 class UpstreamAnswer:

@@ -21,7 +21,7 @@ from etcdkit.base.log import log_warn
 from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.bootstrap.version_check import Ask, is_compatible
 from etcdkit.state.members import Member
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
 
 MEMBERS_PATH: Final = "/members"
 CLUSTER_ID_HEADER: Final = "x-etcd-cluster-id"

@@ -16,12 +16,12 @@ import re
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from etcdkit.base.bool_texts import FALSE_TEXTS, TRUE_TEXTS
+from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.base.version import CLUSTER_VERSION
 from etcdkit.state.members import Member
-from etcdkit.transport.peer_http import HttpAnswer, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 
 VERSION_PATH: Final = "/version"
 DOWNGRADE_PATH: Final = "/downgrade/enabled"
@@ -35,7 +35,7 @@ Version = tuple[int, int, int]
 
 
 class Ask(Protocol):
-    """One GET request to another member: `transport.peer_http.fetch`, with TLS if configured. Raises OSError."""
+    """One GET request to another member: `transport.http1.fetch`, with TLS if configured. Raises OSError."""
 
     async def __call__(self, url: str, *, timeout_seconds: float | None) -> HttpAnswer: ...
 

@@ -7,7 +7,7 @@ from typing import Protocol
 
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.state.members import ClusterMembership
-from etcdkit.transport.peer_http import HttpAnswer
+from etcdkit.transport.http1.fetch import HttpAnswer
 
 
 class LeaderView(Protocol):
@@ -26,7 +26,7 @@ class LeaderView(Protocol):
 
 
 class PeerFetch(Protocol):
-    """One HTTP request to another member: `transport.peer_http.fetch` or a connection pool. Raises OSError."""
+    """One HTTP request to another member: `transport.http1.fetch` or a connection pool. Raises OSError."""
 
     async def __call__(
         self,

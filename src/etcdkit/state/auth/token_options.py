@@ -15,7 +15,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.base.duration import DurationError, parse_nanoseconds
+from etcdkit.base.duration import parse_nanoseconds
+from etcdkit.base.go_text import GoError
 from etcdkit.base.log import log_error, log_warn
 from etcdkit.base.pem import normalize_pem
 from etcdkit.state.auth.jwt_tokens import JwtTokens
@@ -79,7 +80,7 @@ def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: l
         method = options.get("sign-method", "")
         if method not in METHODS and method not in UNSUPPORTED_METHODS:
             raise TokenOptionsError("auth: invalid auth signature method")
-    except (DurationError, OSError, TokenOptionsError) as error:
+    except (GoError, OSError, TokenOptionsError) as error:
         log_error(log, "problem loading JWT options", error=str(error))
         detail = f"open {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else ""
         raise TokenOptionsError(INVALID_OPTIONS, detail) from None

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNIMPLEMENTED, UNKNOWN
+from etcdkit.base.go_text import quote_text
 from etcdkit.transport.http2 import _nghttp2 as h2
 
 
@@ -27,7 +28,7 @@ def refusal(call: h2.Stream, services: Container[str], message_bytes_max: int) -
     if reason == h2.NO_ENCODING:
         return INTERNAL, "grpc: compressed flag set with identity or empty encoding"
     if reason == h2.BAD_ENCODING:
-        encoding = go_quote((call.encoding or b"").decode("utf-8", "replace"))
+        encoding = quote_text((call.encoding or b"").decode("utf-8", "replace"))
         return UNIMPLEMENTED, f"grpc: Decompressor is not installed for grpc-encoding {encoding}"
     if reason == h2.EXPIRED:
         return DEADLINE_EXCEEDED, "context deadline exceeded"
@@ -44,15 +45,10 @@ def unknown_method(path: bytes | None, services: Container[str]) -> tuple[int, s
     text = (path or b"").decode("utf-8", "replace")
     if not text.startswith("/"):
         # CVE-2026-33186: a path without the leading slash must never match a method.
-        return UNIMPLEMENTED, f"malformed method name: {go_quote(text)}"
+        return UNIMPLEMENTED, f"malformed method name: {quote_text(text)}"
     service, slash, method = text[1:].rpartition("/")
     if not slash:
-        return RESOURCE_EXHAUSTED, f"malformed method name: {go_quote(text)}"
+        return RESOURCE_EXHAUSTED, f"malformed method name: {quote_text(text)}"
     if service not in services:
         return UNIMPLEMENTED, f"unknown service {service}"
     return UNIMPLEMENTED, f"unknown method {method} for service {service}"
-
-
-def go_quote(text: str) -> str:
-    """Return the text as Go's %q prints it (for characters that a path may contain)."""
-    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'

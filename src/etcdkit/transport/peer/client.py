@@ -16,11 +16,12 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.base.ids import format_id
-from etcdkit.transport.http_client import ClientConnection, WholeAnswer
-from etcdkit.transport.http_message import HttpAnswer, format_head
+from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.fetch import connect
+from etcdkit.transport.http1.message import HttpAnswer
+from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.peer.urls import PeerUrl
 from etcdkit.transport.peer.world import World
-from etcdkit.transport.peer_http import connect
 
 ANSWER_BODY_BYTES_MAX: Final = 64 * 1024
 # Four posts of the pipeline at a time, and one probe.
@@ -45,7 +46,7 @@ async def dial(world: World, url: PeerUrl) -> ClientConnection:
 def request_head(world: World, url: PeerUrl, method: str, path: str, extra: Sequence[tuple[str, str]] = ()) -> bytes:
     """Return a request's head, with the headers that identify this member, and `extra`."""
     fields = {"Host": url.authority, "User-Agent": "etcdkit", **dict(world.identity.headers()), **dict(extra)}
-    return format_head(method, path, fields)
+    return format_head(method, path, fields.items())
 
 
 async def wait_answer(reader: WholeAnswer, seconds: float) -> HttpAnswer:

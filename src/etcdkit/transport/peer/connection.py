@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import httptools
 
+from etcdkit.transport.http1.plain import date_line
 from etcdkit.transport.peer.stream_kind import STREAM_PREFIX
-from etcdkit.transport.plain_http import date_line
 
 if TYPE_CHECKING:
     from etcdkit.transport.peer.server import PeerServer

@@ -20,7 +20,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.pb.raft_values import Message
-from etcdkit.transport.http_client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     PeerFailure,

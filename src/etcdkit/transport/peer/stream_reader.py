@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.transport.http_client import ClientConnection
+from etcdkit.transport.http1.client import ClientConnection
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     PeerFailure,

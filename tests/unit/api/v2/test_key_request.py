@@ -5,7 +5,7 @@ import pytest
 from etcdkit.api.v2.key_request import parse_key_request
 from etcdkit.state.v2store import V2Error
 from etcdkit.state.v2store.requests import RequestV2
-from etcdkit.transport.plain_http import HttpRequest
+from etcdkit.transport.http1.plain import HttpRequest
 
 NOW = 1_800_000_000_000_000_000
 

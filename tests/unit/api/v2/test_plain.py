@@ -20,7 +20,7 @@ from etcdkit.api.v2.plain import PlainKeys
 from etcdkit.embed.v2_api import build_v2_api
 from etcdkit.server.server import Server
 from etcdkit.state.apply.v2_requests import V2Answer
-from etcdkit.transport.plain_http import PlainReader, PlainReply
+from etcdkit.transport.http1.plain import PlainReader, PlainReply
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.api.v2.asking import V2Api
 from tests.unit.api.v2.users import enable

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcd.grpc_proxy import read_settings
 from etcdkit.cli.etcd.proxy_table import GRPC_PROXY_FLAGS
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.grpc.run import GrpcProxySettings
 

@@ -6,10 +6,10 @@ import io
 
 import pytest
 
+from etcdkit.cli.common.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.lines import split_line
 from etcdkit.cli.etcdctl.command.txn import _read_operations, parse_operation
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.client.rpc.request import compare
 from etcdkit.pb import rpc_pb2 as rpc
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from etcdkit.cli.etcdctl.flags import FlagSet
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 

@@ -6,9 +6,9 @@ from importlib import import_module
 
 import pytest
 
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdctl.table import ROOT
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
-from etcdkit.cli.etcdctl.tree import Command
 
 
 @pytest.mark.parametrize("group", [AUTH, USER, ROLE], ids=lambda group: group.name)

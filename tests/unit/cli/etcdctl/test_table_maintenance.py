@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl.flags import FlagSet
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS, DEFRAG, SNAPSHOT
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.cli.common.http import V2Response
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import ClientError
-from etcdkit.cli.etcdctl2.http import V2Response
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
 from tests.reference import free_port
+from tests.unit.cli.common.test_http import no_tls
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
-from tests.unit.cli.etcdctl2.test_http import no_tls
 
 DEAD = "http://127.0.0.1:1"
 REFUSED = "dial tcp 127.0.0.1:1: connect: connection refused"

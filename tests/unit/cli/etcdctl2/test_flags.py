@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.cli.etcdctl.flags import FlagError
+from etcdkit.cli.common.flags import FlagError
 from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_group_flags
 from etcdkit.cli.etcdctl2.table import COMMANDS, GLOBAL_FLAGS
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.database_file import check_exists, check_not_left_behind
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl.flags import BOOL, STRING, CommandFlag
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.help import usage_text
 
 LEAF = Command(

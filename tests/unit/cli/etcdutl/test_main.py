@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.main import run
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
-from etcdkit.cli.etcdctl.snapshot_file import snapshot_status
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.snapshot_file import snapshot_status
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.server.bootstrap.from_snapshot import check_digest
 from tests.unit.cli.etcdutl.member_files import write_member

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.archive.contents import Contents
 from etcdkit.cli.etcdutl.archive.folder import archive_name
 from etcdkit.cli.etcdutl.archive.timeline import format_time

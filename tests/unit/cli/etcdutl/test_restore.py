@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdutl.restore import PANICKED, Restoration
 from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
 from etcdkit.storage.bolt.writer import BoltWriter

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_FEATURE, Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
+from etcdkit.cli.common.exits import BAD_FEATURE, Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, flags_of
 

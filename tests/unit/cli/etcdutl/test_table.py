@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from importlib import import_module
 
-from etcdkit.cli.etcdctl.tree import Command
+from etcdkit.cli.common.tree import Command
 from etcdkit.cli.etcdutl.table import ROOT, flags_of
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
-from etcdkit.transport.peer_http import HttpFailed
+from etcdkit.transport.http1.fetch import HttpFailed
 
 TARGET = urlsplit("https://discovery.invalid/v2/keys/t")
 

@@ -12,7 +12,7 @@ from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
 from etcdkit.embed.tls import MemberTls
-from etcdkit.transport.peer_http import connect
+from etcdkit.transport.http1.fetch import connect
 from tests.unit.event_loop import run
 from tests.unit.log_lines import Lines, logger_with
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.base.go_text import read_integer
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.flags import HelpWanted, UsageError, parse_arguments, read_go_integer
+from etcdkit.embed.settings.flags import HelpWanted, UsageError, parse_arguments
 from etcdkit.embed.settings.precedence import config_of_flags
 
 
@@ -59,17 +60,17 @@ def test_names_of_etcd_0_4_are_taken_and_remembered() -> None:
     [("10", 10), ("0x1F", 31), ("0b11", 3), ("0o17", 15), ("017", 15), ("1_000", 1000), ("0_17", 15), ("0", 0)],
 )
 def test_whole_numbers_as_go_writes_them(text: str, number: int) -> None:
-    assert read_go_integer(text, is_signed=False) == number
+    assert read_integer(text, 0, signed=False) == number
 
 
 @pytest.mark.parametrize("text", ["", " 1", "1 ", "1__0", "_1", "08", "0x", "1e3", "\u0661", "--1", "+1"])
 def test_what_is_no_whole_number(text: str) -> None:
-    assert read_go_integer(text, is_signed=False) is None
+    assert read_integer(text, 0, signed=False) is None
 
 
 def test_signs() -> None:
-    assert read_go_integer("-0x10", is_signed=True) == -16
-    assert read_go_integer("+7", is_signed=True) == 7
+    assert read_integer("-0x10", 0, signed=True) == -16
+    assert read_integer("+7", 0, signed=True) == 7
 
 
 def test_the_complaint_of_max_concurrent_streams_is_worded_by_strconv() -> None:

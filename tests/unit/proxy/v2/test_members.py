@@ -11,7 +11,7 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.v2.members import KnownMembers, read_cluster_file
-from etcdkit.transport.peer_http import HttpAnswer
+from etcdkit.transport.http1.fetch import HttpAnswer
 
 TOLD = [
     {"id": 2, "peerURLs": ["http://b:1"], "name": "b", "clientURLs": ["http://b:2"]},

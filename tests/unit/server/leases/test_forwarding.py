@@ -15,8 +15,8 @@ from etcdkit.base.errors import Timeout
 from etcdkit.pb import lease_pb2
 from etcdkit.pb.rpc_pb2 import LeaseKeepAliveResponse, LeaseTimeToLiveRequest
 from etcdkit.server.leases.forwarding import LeaseForwarding
-from etcdkit.transport.http1 import HttpServer
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
+from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run
 from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
 

@@ -21,8 +21,8 @@ from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.server.leases.renewer import ForwardingRenewer
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.storage.backend import Backend
-from etcdkit.transport.http1 import HttpServer
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
+from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run, until
 
 BRIEF_SECONDS = 0.3

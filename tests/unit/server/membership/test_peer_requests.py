@@ -32,8 +32,8 @@ from etcdkit.server.membership.peer_requests import (
     PromotionForwarding,
 )
 from etcdkit.state.members import Member
-from etcdkit.transport.http1 import HttpServer
-from etcdkit.transport.peer_http import fetch
+from etcdkit.transport.http1.fetch import fetch
+from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run
 from tests.unit.server.leases.test_renewer import BRIEF_SECONDS, LONG_SECONDS, View
 

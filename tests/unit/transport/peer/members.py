@@ -13,7 +13,7 @@ import uvloop
 
 from etcdkit.base.log import close_logger
 from etcdkit.pb.raft_values import Message
-from etcdkit.transport.http1 import HttpServer
+from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, PeerServer, SnapshotRefused, Timeouts

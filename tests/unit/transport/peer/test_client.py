@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.transport.http_message import HEAD_BYTES_MAX, HttpAnswer
+from etcdkit.transport.http1.message import HEAD_BYTES_MAX, HttpAnswer
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     ConnectionPool,

@@ -10,7 +10,7 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Sequence
 
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdutl.archive.folder import Archive, is_pending, pending_mark
 
 

@@ -12,8 +12,8 @@ from contextlib import closing
 from typing import TYPE_CHECKING, BinaryIO, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import INTERRUPTED, Exit
-from etcdkit.cli.etcdctl.go_text import human_bytes
+from etcdkit.base.go_text import human_bytes
+from etcdkit.cli.common.exits import INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ def log_step(
     level: str = "info",
 ) -> None:
     """Print a line of etcd's log; `line` is the place in its source."""
-    from etcdkit.cli.etcdctl.zap import log_line
+    from etcdkit.cli.common.zap import log_line
 
     source = "v3/maintenance.go" if maintenance else "snapshot/v3_snapshot.go"
     logger = "client" if maintenance else ""

@@ -17,8 +17,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.cli.common.exits import ERROR, IO, Exit
 from etcdkit.cli.etcdctl.backup.retention import Retention
-from etcdkit.cli.etcdctl.exits import ERROR, IO, Exit
 from etcdkit.cli.etcdutl.archive.folder import (
     PART_SUFFIX,
     PENDING_SUFFIX,

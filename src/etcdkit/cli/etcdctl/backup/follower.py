@@ -19,11 +19,11 @@ from itertools import groupby
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.backup.continuity import Break, find_break, history_ended
 from etcdkit.cli.etcdctl.backup.feed import NO_WAIT, Feed
 from etcdkit.cli.etcdctl.backup.times import Times
 from etcdkit.cli.etcdctl.command.endpoint import HEALTH_KEY
-from etcdkit.cli.etcdctl.exits import Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.history import Record
 from etcdkit.cli.etcdutl.archive.key_state import KeyState

@@ -25,13 +25,13 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.backup.continuity import Break
 from etcdkit.cli.etcdctl.backup.feed import Feed
 from etcdkit.cli.etcdctl.backup.folder import open_private, reported
 from etcdkit.cli.etcdctl.backup.follower import Follower
 from etcdkit.cli.etcdctl.backup.saver import FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
 from etcdkit.cli.etcdctl.backup.times import Times
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import append_digest, saved_seconds
 from etcdkit.cli.etcdutl.archive.history import NotArchived

@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, IO, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.backup.after_save import AfterSave
 from etcdkit.cli.etcdctl.backup.download import download
 from etcdkit.cli.etcdctl.backup.folder import BackupFolder, reported
@@ -20,8 +22,6 @@ from etcdkit.cli.etcdctl.backup.metrics import Attempt, format_metrics, write_me
 from etcdkit.cli.etcdctl.backup.retention import Retention
 from etcdkit.cli.etcdctl.backup.v2_keys import warn_of_v2_keys
 from etcdkit.cli.etcdctl.command.endpoint import HEALTH_KEY
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, IO, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdutl.archive.folder import FIRST_REVISION, Archive, is_pending
 from etcdkit.cli.etcdutl.archive.lineage import ENDED, SAME, LineageVerdict, compare

@@ -8,14 +8,14 @@ import time
 from http import HTTPStatus
 from typing import Final
 
+from etcdkit.cli.common.advice import HOW_TO_SAVE
+from etcdkit.cli.common.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import Url
 
 # The snapshot is saved already, so the question must not delay the command for long.
 ANSWER_SECONDS: Final = 5.0
-HOW_TO_SAVE: Final = "no snapshot has them. To save them: ETCDCTL_API=2 etcdctl backup"
 
 
 def warn_of_v2_keys(session: Session, endpoint: str) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdkit.base.errors import EtcdError, RoleAlreadyExist, RootRoleNotExist
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient

@@ -14,10 +14,10 @@ import stat
 import time
 from pathlib import Path
 
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.cli.etcdctl.backup.incremental import IncrementalSaver
 from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME, RETRY_SECONDS, Saver, seconds_until_due
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 

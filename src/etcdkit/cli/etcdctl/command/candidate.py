@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdctl.interruption import Interrupted, Interruption
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.rpc.queue import SESSION_TTL_SECONDS, Queue

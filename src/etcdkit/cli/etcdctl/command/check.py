@@ -13,8 +13,8 @@ from types import FrameType
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
-from etcdkit.cli.etcdctl.go_text import quote_text
+from etcdkit.base.go_text import quote_text
+from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.load import Load, LoadResult
 from etcdkit.cli.etcdctl.measuring import measure, run_loop
 from etcdkit.cli.etcdctl.resident_memory import MemoryUnknown, read_resident_bytes

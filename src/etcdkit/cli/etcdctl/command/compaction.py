@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import GoError, parse_int
+from etcdkit.base.go_text import GoError, parse_int
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 

@@ -9,8 +9,7 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import Final
 
-from etcdkit.base.white_space import SPACES
-from etcdkit.cli.etcdctl.go_text import GoError, parse_int, quote, unquote
+from etcdkit.base.go_text import SPACES, GoError, parse_int, quote, unquote
 from etcdkit.client.rpc.request import compare
 from etcdkit.pb import rpc_pb2 as rpc
 

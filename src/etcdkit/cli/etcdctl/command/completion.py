@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.completion_scripts import script_for
+from etcdkit.cli.common.completion_scripts import script_for
 from etcdkit.cli.etcdctl.session import Session
 
 

@@ -14,10 +14,10 @@ from typing import Final
 
 from etcdkit.api.dashboard.app import PREFIX, Dashboard
 from etcdkit.api.dashboard.guard import Guard
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
 from etcdkit.cli.etcdctl.dashboard.http_server import DashboardServer
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 ADDRESS: Final = "127.0.0.1"

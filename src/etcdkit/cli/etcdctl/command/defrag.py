@@ -10,11 +10,11 @@ import time
 from typing import Final
 
 from etcdkit.base.errors import EtcdError, PermissionDenied
+from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.endpoint import HEALTH_KEY
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import human_bytes
 from etcdkit.cli.etcdctl.rolling_defrag import (
     MemberState,
     MinFree,

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.command.get import check_range_flags
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.method import KV_DELETE_RANGE
 from etcdkit.client.rpc.request import delete_request

@@ -10,8 +10,8 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.interruption import Interrupted, Interruption
 from etcdkit.client.rpc.queue import Queue
 

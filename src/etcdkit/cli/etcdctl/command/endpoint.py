@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.base.errors import EtcdError, PermissionDenied
+from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.printer.base import EndpointHash, EndpointHealth, EndpointStatus
 from etcdkit.cli.etcdctl.session import Session
 
 # The health check reads this key linearizably; whether it exists does not matter.

@@ -6,8 +6,8 @@ import os
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.method import KV_RANGE
 from etcdkit.client.rpc.request import range_request

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from etcdkit.cli.common.tree import UnknownCommand, find
 from etcdkit.cli.etcdctl.help import usage_text
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS
-from etcdkit.cli.etcdctl.tree import UnknownCommand, find
 
 
 def run(session: Session) -> None:

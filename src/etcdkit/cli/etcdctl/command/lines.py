@@ -12,9 +12,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from etcdkit.base.white_space import REGEXP_SPACES
-from etcdkit.cli.etcdctl.exits import INVALID_INPUT, Exit
-from etcdkit.cli.etcdctl.go_text import GoError, unquote
+from etcdkit.base.go_text import REGEXP_SPACES, GoError, unquote
+from etcdkit.cli.common.exits import INVALID_INPUT, Exit
 
 _WORD: Final = re.compile(
     rf"""

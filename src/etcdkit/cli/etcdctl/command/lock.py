@@ -10,9 +10,9 @@ import os
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.child import ChildError, run_child
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.client.rpc.queue import LOCK_LOST_TEXT, SESSION_TTL_SECONDS
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from time import sleep
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.mirror import MirrorJob
 from etcdkit.cli.etcdctl.session import Session
 

@@ -6,9 +6,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.white_space import SPACES
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import GoError, parse_uint
+from etcdkit.base.go_text import SPACES, GoError, parse_uint
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.client import RpcClient
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import GoError, parse_uint
+from etcdkit.base.go_text import GoError, parse_uint
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 if TYPE_CHECKING:

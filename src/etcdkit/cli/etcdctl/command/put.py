@@ -8,9 +8,9 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.go_text import GoError, parse_int
+from etcdkit.base.go_text import GoError, parse_int
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.method import KV_PUT
 from etcdkit.client.rpc.request import put_request

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from typing import Final
 
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.command.user import ask
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import prefix_end

@@ -11,8 +11,8 @@ from __future__ import annotations
 import os
 from typing import Final
 
+from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.backup.download import download, log_step
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
 

@@ -14,14 +14,14 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.white_space import SPACES
+from etcdkit.base.go_text import SPACES
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INVALID_INPUT, Exit
+from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.delete import parse_delete
 from etcdkit.cli.etcdctl.command.get import parse_get
 from etcdkit.cli.etcdctl.command.lines import split_line
 from etcdkit.cli.etcdctl.command.put import parse_put
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, INVALID_INPUT, Exit
-from etcdkit.cli.etcdctl.flags import BOOL, CommandFlag, FlagError, FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import DEL_FLAGS, GET_FLAGS, PUT_FLAGS
 

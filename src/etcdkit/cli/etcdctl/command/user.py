@@ -7,8 +7,8 @@ import os
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.password import read_password
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.password import read_password
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import Answer, Method

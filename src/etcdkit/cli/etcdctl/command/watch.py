@@ -13,8 +13,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.command.watch_command import KEY_VARIABLE, RANGE_END_VARIABLE, parse_watch, print_watch
-from etcdkit.cli.etcdctl.exits import INTERRUPTED, Exit
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session

@@ -7,9 +7,9 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
-from etcdkit.cli.etcdctl.go_text import quote, quote_text
+from etcdkit.base.go_text import quote, quote_text
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.client.rpc.watch_state import cancel_text
 

@@ -16,10 +16,10 @@ import threading
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, INVALID_INPUT, Exit
+from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.etcdctl.command.lines import split_line
 from etcdkit.cli.etcdctl.command.watch_command import KEY_VARIABLE, WatchCommand, parse_watch, print_watch
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, INTERRUPTED, INVALID_INPUT, Exit
-from etcdkit.cli.etcdctl.flags import FlagError, FlagSet
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
 
 if TYPE_CHECKING:

@@ -6,11 +6,11 @@ import datetime
 import os
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.cli.common.lock_wait import wait_unlocked
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.cli.etcdctl2.session import V2Session
-from etcdkit.cli.lock_wait import wait_unlocked
 
 
 def run(session: V2Session) -> None:

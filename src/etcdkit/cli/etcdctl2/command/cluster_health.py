@@ -10,12 +10,12 @@ import time
 from math import inf
 from typing import Final
 
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.go_text import quote_text
+from etcdkit.base.go_text import quote_text
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NOT_HEALTHY, Failure, end_well_when_interrupted, server_error_line
-from etcdkit.cli.etcdctl2.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_line
 from etcdkit.cli.etcdctl2.session import V2Session

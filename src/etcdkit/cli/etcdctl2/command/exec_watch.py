@@ -16,7 +16,7 @@ import os
 import subprocess
 import sys
 
-from etcdkit.cli.etcdctl.go_text import quote_text
+from etcdkit.base.go_text import quote_text
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure, end_well_when_interrupted, error_line
 from etcdkit.cli.etcdctl2.keys import EventPoller, KeyEvent, Keys
 from etcdkit.cli.etcdctl2.output import print_error

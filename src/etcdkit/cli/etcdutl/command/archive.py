@@ -12,9 +12,9 @@ from difflib import unified_diff
 from itertools import islice
 from pathlib import Path
 
+from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import human_bytes
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdutl.archive.contents import Contents, NoSuchRevision
 from etcdkit.cli.etcdutl.archive.folder import list_archives
 from etcdkit.cli.etcdutl.archive.kubernetes import readable_value

@@ -16,8 +16,8 @@ from typing import Final
 from google.protobuf.text_encoding import CEscape
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.zap import console_line
+from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 

@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
+from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.v2_content import V2Content, find_v2_content

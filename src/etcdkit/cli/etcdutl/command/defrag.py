@@ -11,12 +11,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import human_bytes
-from etcdkit.cli.etcdctl.zap import console_line
+from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.lock_wait import wait_unlocked
+from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
-from etcdkit.cli.lock_wait import wait_unlocked
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt

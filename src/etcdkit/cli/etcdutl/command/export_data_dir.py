@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused, StorageError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir

@@ -12,8 +12,8 @@ from typing import Final
 
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl.exits import BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.printer.choice import FORMATS
+from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.printer.choice import FORMATS
 from etcdkit.cli.etcdutl.database_file import check_exists
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
@@ -58,7 +58,7 @@ def lines_of(found: KvHash, format_: str) -> list[str]:
     if format_ == "fields":
         return [f'"{name.capitalize()}" : {cell}' for name, cell in zip(HEADER, cells, strict=True)]
     if format_ == "table":
-        from etcdkit.cli.etcdctl.printer.table import table_lines
+        from etcdkit.cli.common.printer.table import table_lines
 
         return list(table_lines(HEADER, [cells]))
     return [", ".join(cells)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdctl.tree import UnknownCommand, find
+from etcdkit.cli.common.tree import UnknownCommand, find
 from etcdkit.cli.etcdutl.help import usage_text
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.cli.etcdutl.table import ROOT, ROOT_FLAGS

@@ -9,10 +9,10 @@ import os
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.go_text import GoError, parse_int, quote_text
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.go_text import GoError, parse_int, quote_text
-from etcdkit.cli.etcdctl.zap import console_line
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdctl.flags import ParsedFlags
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
 if TYPE_CHECKING:
-    from etcdkit.cli.etcdctl.printer.base import Printer
+    from etcdkit.cli.common.printer.base import Printer
 
 
 def run_save(session: OfflineSession) -> None:
@@ -50,7 +50,7 @@ def check_status_words(words: list[str]) -> None:
 
 def print_status(path: str, printer: Printer) -> None:
     """Print the status of a snapshot file."""
-    from etcdkit.cli.etcdctl.snapshot_file import SnapshotFileError, snapshot_status
+    from etcdkit.cli.common.snapshot_file import SnapshotFileError, snapshot_status
     from etcdkit.cli.etcdutl.database_file import check_not_left_behind
 
     check_not_left_behind(path)

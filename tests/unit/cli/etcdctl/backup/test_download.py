@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.backup.download import DIGEST_BYTES, SECTOR_BYTES, download
-from etcdkit.cli.etcdctl.exits import Exit
 from etcdkit.pb.rpc_pb2 import SnapshotResponse
 
 PAGES = b"p" * SECTOR_BYTES * 3

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.backup.folder import BackupFolder
 from etcdkit.cli.etcdctl.backup.retention import Retention
-from etcdkit.cli.etcdctl.exits import Exit
 
 
 def test_an_archive_gets_its_name_when_it_is_complete(tmp_path: Path) -> None:

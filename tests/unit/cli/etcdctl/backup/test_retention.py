@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.backup.retention import Retention
 from etcdkit.cli.etcdctl.backup.saver import retention_of
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
 from etcdkit.cli.etcdutl.archive.folder import Archive
 from etcdkit.cli.etcdutl.archive.history import History

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.backup.folder import BackupFolder
 from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME, Saver
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.backup.saver import seconds_until_due
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
 from etcdkit.cli.etcdutl.archive.folder import Archive
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.api.v3.queue_calls import QueueCalls, local_queue
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
-from etcdkit.cli.etcdctl.exits import Exit
 from etcdkit.cli.etcdctl.interruption import Interrupted
 from etcdkit.client.aio.runtime import AsyncFlag
 from etcdkit.client.rpc.aio import AsyncRpcClient

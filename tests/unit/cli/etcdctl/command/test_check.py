@@ -9,9 +9,9 @@ from contextlib import contextmanager
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.command.check import print_verdict, run_datascale, run_perf
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.load import LoadResult
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import flags_of

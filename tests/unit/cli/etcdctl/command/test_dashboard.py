@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.main import run
 
 

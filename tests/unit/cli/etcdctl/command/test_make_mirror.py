@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.command.make_mirror import choose_prefix
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.table_clusters import MAKE_MIRROR
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS

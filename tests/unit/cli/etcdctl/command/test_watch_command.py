@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 import pytest
 
+from etcdkit.cli.common.exits import Exit
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.command.watch_command import WatchCommand, parse_watch
-from etcdkit.cli.etcdctl.exits import Exit
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
 
 

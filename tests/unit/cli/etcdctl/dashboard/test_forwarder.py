@@ -11,8 +11,8 @@ import pytest
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.members import list_members, overview
 from etcdkit.base.errors import EtcdError
+from etcdkit.cli.common.flags import FlagSet
 from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
-from etcdkit.cli.etcdctl.flags import FlagSet
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, flags_of
 from etcdkit.client.rpc import method

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdutl.main import run
 from tests.unit.cli.etcdutl.archive.archives import delete, put, write_archive
 

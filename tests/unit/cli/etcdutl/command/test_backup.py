@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.reader import BoltReader

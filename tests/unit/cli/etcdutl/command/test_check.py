@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.command.check import text_of
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.server.repair.v2_content import V2Content

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import Exit
+from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.command.defrag import PANICKED, defragment
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter

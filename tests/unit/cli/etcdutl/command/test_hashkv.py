@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdutl.command.hashkv import hash_file, lines_of
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.state.mvcc.hash_kv import KvHash

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.main import run
 from tests.unit.cli.etcdutl.member_files import write_member
 

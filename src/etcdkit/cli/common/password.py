@@ -1,0 +1,41 @@
+"""Reads new passwords: asks twice on a terminal, or reads one word from standard input.
+
+If standard input is not a terminal, the prompts are printed anyway, and the answers read from it: scripts pipe both
+answers in.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
+
+
+def read_password(name: str, *, interactive: bool) -> bytes:
+    """Return the new password for `name`."""
+    if not interactive:
+        return (sys.stdin.buffer.readline().split() or [b""])[0]
+    first = ask(f"Password of {name}: ")
+    if not first:
+        raise Exit(BAD_ARGS, "empty password")
+    if first != ask(f"Type password of {name} again for confirmation: "):
+        raise Exit(BAD_ARGS, "given passwords are different")
+    return first
+
+
+def ask(question: str) -> bytes:
+    """Ask for one line without showing the input."""
+    if sys.stdin.isatty():
+        from getpass import getpass
+
+        try:
+            return os.fsencode(getpass(question, stream=sys.stdout))
+        except (EOFError, UnicodeError) as error:
+            raise Exit(BAD_ARGS, f"failed to ask password: {str(error) or 'EOF'}") from None
+    sys.stdout.write(question)
+    sys.stdout.flush()
+    line = sys.stdin.buffer.readline()
+    sys.stdout.write("\n")
+    sys.stdout.flush()
+    return line.rstrip(b"\r\n")

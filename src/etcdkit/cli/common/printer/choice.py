@@ -1,0 +1,32 @@
+"""Selects the printer for a format; only that printer's module is imported."""
+
+from __future__ import annotations
+
+from typing import BinaryIO, Final
+
+from etcdkit.cli.common.printer.base import Printer
+
+FORMATS: Final = ("simple", "json", "fields", "table", "protobuf")
+
+
+def make_printer(name: str, out: BinaryIO, *, hex_wanted: bool) -> Printer:
+    """Return the printer for the format `name` (one of FORMATS)."""
+    if name == "simple":
+        from etcdkit.cli.common.printer.simple import SimplePrinter
+
+        return SimplePrinter(out, hex_wanted=hex_wanted)
+    if name == "json":
+        from etcdkit.cli.common.printer.json import JsonPrinter
+
+        return JsonPrinter(out, hex_wanted=hex_wanted)
+    if name == "fields":
+        from etcdkit.cli.common.printer.fields import FieldsPrinter
+
+        return FieldsPrinter(out, hex_wanted=hex_wanted)
+    if name == "table":
+        from etcdkit.cli.common.printer.table import TablePrinter
+
+        return TablePrinter(out, hex_wanted=hex_wanted)
+    from etcdkit.cli.common.printer.protobuf import ProtobufPrinter
+
+    return ProtobufPrinter(out, hex_wanted=hex_wanted)

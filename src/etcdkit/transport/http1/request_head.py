@@ -1,0 +1,13 @@
+"""Formats the head of a request for all HTTP/1.1 clients. It needs no library, since etcdctl uses it too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+
+def format_head(method: str, target: str, fields: Iterable[tuple[str, str]]) -> bytes:
+    """Return the head of a request. Raise ValueError for a control character, which could add a field."""
+    lines = [f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in fields)]
+    if any(character in line for line in lines for character in "\r\n\0"):
+        raise ValueError(f"a control character in the head of a request: {lines}")
+    return "\r\n".join([*lines, "", ""]).encode("utf-8", "surrogateescape")

@@ -1,0 +1,440 @@
+"""The HTTP/1.1 server for ASGI applications: uvicorn's httptools protocol, with limits on what a request may cost.
+
+httptools keeps an endless header as long as bytes come (200 MB were accepted in a test), and uvicorn queues every
+pipelined request. So bytes reach the parser in pieces of at most 4 KiB while a header is incomplete, and are counted
+first:
+
+    head     64 KiB, and 10 s from its first byte (or from the start of the connection)
+    body     BODY_BYTES_MAX for the application; chunk headers and trailers count as overhead, which is limited too
+    pipeline 64 waiting requests
+
+The application sees ordinary ASGI, with the common name of the client's certificate in the scope's state.
+
+Differences between uvicorn and Go's server that are corrected here
+  * `Connection: Upgrade` to anything but a WebSocket (the JDK's client and `curl --http2` offer HTTP/2 this way) may be
+    ignored, but httptools reads nothing after such a head. So it gets the head again, without the upgrade header.
+  * Lines of a head may end in LF alone, as a shell's `echo` writes them. Folded header lines stay refused.
+  * Paths may contain bytes outside ASCII (request_line.py), unless the request came in one read with the previous one.
+  * Everything written in one turn of the loop leaves in one write: a small response's body comes with its head.
+  * Responses have a Date. Header names are written as Go writes them: scripts grep for `X-Etcd-Index`.
+  * HTTP/1.0 has no chunks: a body of unknown length ends with the connection.
+  * A client that has shut down only its sending side still gets its response, if that takes no longer than a second.
+    After that it counts as gone: it looks the same as a client that has closed its socket.
+
+uvicorn's other protocol, on h11, is not used: its patterns take quadratic time in the length of a header. One value of
+16 KB, blanks and a NUL, blocked the loop for seconds.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable
+from time import monotonic
+from typing import Any, Final, cast
+
+import httptools
+from starlette.types import Message, Receive, Scope, Send
+from uvicorn import Config
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+from uvicorn.server import ServerState
+
+from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
+from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
+
+HEAD_BYTES_MAX: Final = 64 * 1024
+HEAD_SECONDS_MAX: Final = 10.0
+PIECE_BYTES: Final = 4 * 1024
+PIPELINED_MAX: Final = 64
+# A chunk has at least five bytes of overhead: no ordinary client sends chunks of less than five bytes on average.
+OVERHEAD_PER_BODY_BYTE: Final = 1
+# How long the bytes of one read may be parsed before other connections get their turn.
+PARSE_SECONDS_MAX: Final = 0.002
+# Go's server keeps an idle connection for ever; uvicorn needs a number.
+KEEP_ALIVE_SECONDS: Final = 300
+# How long a client that has shut down its sending side may wait for its response.
+HALF_CLOSED_SECONDS: Final = 1.0
+# Responses are gathered up to this size before they are written.
+GATHERED_BYTES_MAX: Final = 64 * 1024
+
+FIELD_NAME: Final = re.compile(rb"^[\w-]+:", re.MULTILINE)
+ANSWERS: Final = {
+    400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
+    408: b"HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+    413: b"HTTP/1.1 413 Request Entity Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+    431: b"HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+}
+
+
+class HttpServer:
+    """All HTTP/1.1 connections of one application."""
+
+    def __init__(
+        self,
+        app: Any,
+        *,
+        loop: asyncio.AbstractEventLoop,
+        body_bytes_max: int = BODY_BYTES_MAX,
+        socket_prefixes: tuple[bytes, ...] = (),
+        plain: PlainService | None = None,
+    ) -> None:
+        """Accept WebSockets only on paths below `socket_prefixes`; elsewhere an upgrade request is an ordinary request.
+
+        `plain` is asked first: it may answer plain requests without the application.
+        """
+        self._loop = loop
+        self.app = app
+        self.socket_prefixes = socket_prefixes
+        self._config = Config(
+            app,
+            http="httptools",
+            ws=cast(type[asyncio.Protocol], _make_websocket) if socket_prefixes else "none",
+            ws_max_size=body_bytes_max,
+            # As in etcd: no WebSocket pings, no compression.
+            ws_ping_interval=None,
+            ws_per_message_deflate=False,
+            lifespan="off",
+            log_config=None,
+            server_header=False,
+            timeout_keep_alive=KEEP_ALIVE_SECONDS,
+        )
+        self._config.load()
+        self._state = ServerState()
+        self.body_bytes_max = body_bytes_max
+        self._plain = plain
+        self._plain_reader = PlainReader()
+
+    def make_front(self, others: Callable[[bytes], None]) -> PlainFront | None:
+        """Return what answers the plain requests of a new connection; None if the application answers all."""
+        return None if self._plain is None else PlainFront(self._plain_reader, self._plain, others)
+
+    def connection(self) -> GuardedHttp:
+        """Return the protocol of a new connection."""
+        return GuardedHttp(self, self._config, self._state, self._loop)
+
+    def connection_count(self) -> int:
+        """Return the number of open connections."""
+        return len(self._state.connections)
+
+    def close_gracefully(self) -> None:
+        """Close idle connections now, the others after their current response."""
+        for connection in sorted(self._state.connections, key=id):
+            connection.shutdown()
+
+    def abort(self) -> None:
+        """Drop every connection now."""
+        for connection in sorted(self._state.connections, key=id):
+            transport = connection.transport
+            if transport is not None:
+                transport.abort()
+
+
+def _make_websocket(**settings: Any) -> asyncio.Protocol:
+    """Return uvicorn's protocol for one WebSocket, of which most members never see any: its import takes 20 ms."""
+    from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
+
+    return WebSocketsSansIOProtocol(**settings)
+
+
+class Gathered:
+    """A wrapper of the transport for responses: joins everything written in one turn of the loop into one write."""
+
+    def __init__(self, transport: asyncio.Transport, loop: asyncio.AbstractEventLoop) -> None:
+        self._transport = transport
+        self._loop = loop
+        self._pieces: list[bytes] = []
+        self._bytes = 0  # Length of `_pieces`. Invariant: below GATHERED_BYTES_MAX between calls.
+        self.is_head_next = False
+
+    def write(self, piece: bytes) -> None:
+        if not self._pieces:
+            self._loop.call_soon(self.flush)
+        if self.is_head_next:
+            self.is_head_next = False
+            piece = FIELD_NAME.sub(lambda name: name[0].title(), piece)
+        self._pieces.append(piece)
+        self._bytes += len(piece)
+        if self._bytes >= GATHERED_BYTES_MAX:
+            self.flush()
+
+    def flush(self) -> None:
+        """Write everything gathered so far. After the end of the connection it is dropped: uvloop would raise."""
+        pieces, self._pieces, self._bytes = self._pieces, [], 0
+        if pieces and not self._transport.is_closing():
+            self._transport.write(b"".join(pieces))
+
+    def close(self) -> None:
+        self.flush()
+        self._transport.close()
+
+    def is_closing(self) -> bool:
+        return self._transport.is_closing()
+
+
+class GuardedHttp(HttpToolsProtocol):
+    """uvicorn's protocol with limits on the cost of one request."""
+
+    def __init__(self, server: HttpServer, config: Config, state: ServerState, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(config=config, server_state=state, app_state={}, _loop=loop)
+        # Not by Config(access_log=False), which empties the logger of a host program that uses uvicorn, too.
+        self.access_log = False
+        self._server = server
+        self._in_head = True
+        self._is_between_requests = True
+        self._in_first_line = False
+        self._head_bytes = 0
+        self._body_bytes = 0
+        self._bytes_after_head = 0
+        self._cut_off = False
+        self._rest = b""  # bytes that were read but not parsed yet: for the loop's next turns
+        self._head_timer: asyncio.TimerHandle | None = None
+        self._must_repeat_head = False  # feed the head again, without its upgrade header
+        self._is_half_closed = False
+        self._must_close = False  # after the plain reply in progress
+        self._half_closed_timer: asyncio.TimerHandle | None = None
+        self._out: Gathered
+        self._plain_reply: PlainReply
+        self._front = server.make_front(self.data_received)
+        if self._front is not None:
+            self.data_received = self._front.data_received  # type: ignore[method-assign]
+        self.app = self._answer
+        self._let_lines_end_in_lf(True)
+
+    def connection_made(self, transport: Any) -> None:
+        super().connection_made(transport)
+        self._out = Gathered(transport, self.loop)
+        is_secure = self.scheme == "https"
+        self._plain_reply = PlainReply(transport.write, is_secure=is_secure)
+        if self._front is not None:
+            self._front.reply = self._plain_reply
+        # Copied into the scope of every request, and of WebSockets.
+        self.app_state["common_name"] = transport.get_extra_info("common_name")
+        self._start_head_timer()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._stop_head_timer()
+        if self._half_closed_timer is not None:
+            self._half_closed_timer.cancel()
+        self._rest = b""
+        self._plain_reply.lose()
+        super().connection_lost(exc)
+
+    def eof_received(self) -> bool:  # type: ignore[override]
+        """Return whether the connection stays open: only while a complete request still waits for its response."""
+        is_due = (
+            self._plain_reply.is_open
+            or bool(self._rest)
+            or (self.cycle is not None and not self.cycle.response_complete and not self.cycle.more_body)
+        )
+        if is_due and not self._is_half_closed:
+            self._is_half_closed = True
+            self._plain_reply.on_finished = self._after_plain_reply
+            self._half_closed_timer = self.loop.call_later(HALF_CLOSED_SECONDS, self._out.close)
+        return is_due
+
+    def data_received(self, data: bytes) -> None:
+        if self._plain_reply.is_open:
+            self._wait_for_plain_reply(data)
+            return
+        if self._is_between_requests and self._serve_plainly(data):
+            return
+        if self._rest:
+            self._rest += data  # reading was resumed meanwhile
+            self.transport.pause_reading()
+            return
+        at, until = 0, monotonic() + PARSE_SECONDS_MAX
+        while at < len(data) and not self._cut_off and not self.transport.is_closing():
+            piece = data[at : at + PIECE_BYTES] if len(data) > PIECE_BYTES else data
+            at += len(piece)
+            self._feed(piece)
+            if monotonic() > until and at < len(data):
+                self._rest = data[at:]
+                self.transport.pause_reading()
+                self.loop.call_soon(self._go_on)
+                return
+
+    def _serve_plainly(self, data: bytes) -> bool:
+        """Answer without the application, if no other response is in progress and the client reads what it is sent."""
+        if self._front is None or self._rest or self.flow.write_paused:
+            return False
+        if self.cycle is not None and not self.cycle.response_complete or not self._front.serve(data):
+            return False
+        self._stop_head_timer()
+        self._unset_keepalive_if_required()
+        return True
+
+    def pause_writing(self) -> None:
+        if self._front is not None:
+            self._front.is_ahead = False
+        super().pause_writing()
+
+    def _wait_for_plain_reply(self, data: bytes) -> None:
+        """Keep the next requests for later. Reading goes on up to a limit: only reads show that the client hangs up."""
+        assert self._front is not None
+        self._front.is_ahead = False
+        self._plain_reply.on_finished = self._after_plain_reply
+        self._rest += data
+        if len(self._rest) > HEAD_BYTES_MAX:
+            if self._plain_reply.is_streamed:  # it may never end, and a disconnect would stay unnoticed as long
+                self._cut_off = True
+                self.transport.abort()
+            else:
+                self.transport.pause_reading()
+
+    def _after_plain_reply(self) -> None:
+        if self._must_close or (self._is_half_closed and not self._rest):
+            self._out.close()
+        elif self._rest:
+            self.loop.call_soon(self._go_on)
+
+    def shutdown(self) -> None:
+        """Close now, or after the response in progress."""
+        if self._plain_reply.is_open:
+            self._must_close = True
+            self._plain_reply.on_finished = self._after_plain_reply
+        else:
+            super().shutdown()
+
+    def _go_on(self) -> None:
+        rest, self._rest = self._rest, b""
+        if self.transport.is_closing():
+            return
+        self.data_received(rest)
+        if not self._rest and not self.flow.read_paused and not self.transport.is_closing():
+            self.transport.resume_reading()
+
+    def _feed(self, piece: bytes) -> None:
+        if self._in_head:
+            if self._is_between_requests or self._in_first_line:
+                self._in_first_line = b"\n" not in piece
+                piece = mend_first_line(piece)
+            self._head_bytes += len(piece)
+            if self._head_bytes > HEAD_BYTES_MAX:
+                return self._cut(431)
+        else:
+            self._bytes_after_head += len(piece)
+        self._parse(piece)
+        overhead = self._bytes_after_head - self._body_bytes
+        if overhead > HEAD_BYTES_MAX + OVERHEAD_PER_BODY_BYTE * self._body_bytes:
+            return self._cut(431)
+        if len(self.pipeline) > PIPELINED_MAX:
+            return self._cut(413)
+        if not self._in_head or self._head_bytes == 0:
+            self._stop_head_timer()
+        elif self._head_timer is None:
+            self._start_head_timer()
+
+    def _parse(self, piece: bytes) -> None:
+        self._unset_keepalive_if_required()
+        while piece:
+            try:
+                self.parser.feed_data(piece)
+                return
+            except httptools.HttpParserError:
+                return self._cut(400)
+            except httptools.HttpParserUpgrade as upgrade:
+                if not self._must_repeat_head:
+                    return self.handle_websocket_upgrade()
+                self._must_repeat_head = False
+                piece = self._head_without_upgrade() + piece[upgrade.args[0] :]
+
+    def _head_without_upgrade(self) -> bytes:
+        version = self.parser.get_http_version().encode()
+        lines = [b"%s %s HTTP/%s" % (self.parser.get_method(), self.url, version)]
+        lines += [b"%s: %s" % header for header in self.headers if header[0] != b"upgrade"]
+        return b"\r\n".join(lines) + b"\r\n\r\n"
+
+    # ---- callbacks of the parser
+
+    def on_message_begin(self) -> None:
+        self._is_between_requests = False
+        super().on_message_begin()
+
+    def on_headers_complete(self) -> None:
+        if not is_escaped_well(self.url):
+            raise httptools.HttpParserError("bad escape in the path")
+        if self.parser.should_upgrade() and not self._should_upgrade():
+            # CONNECT is different: it has no upgrade header that could be removed.
+            self._must_repeat_head = any(name == b"upgrade" for name, _ in self.headers)
+            if self._must_repeat_head:
+                return
+        self._in_head = False
+        self._head_bytes = 0
+        self._body_bytes = 0
+        self._bytes_after_head = 0
+        self._let_lines_end_in_lf(False)
+        super().on_headers_complete()
+        if self.cycle is not None:
+            self.cycle.transport = self._out  # type: ignore[assignment]
+            if self.scope["http_version"] == "1.0":
+                self.cycle.chunked_encoding = False
+
+    def on_body(self, body: bytes) -> None:
+        self._body_bytes += len(body)
+        if self._body_bytes > self._server.body_bytes_max:
+            self._cut(413)
+        if not self._cut_off:
+            super().on_body(body)
+
+    def on_message_complete(self) -> None:
+        if self._must_repeat_head:
+            return
+        self._in_head = True
+        self._is_between_requests = True
+        self._head_bytes = 0
+        self._body_bytes = 0
+        self._bytes_after_head = 0
+        self._let_lines_end_in_lf(True)
+        super().on_message_complete()
+
+    def _let_lines_end_in_lf(self, may: bool) -> None:
+        """Allow bare LF in heads only: in a body, a proxy in front of us might read the chunks' limits differently."""
+        self.parser.set_dangerous_leniencies(lenient_optional_cr_before_lf=may)
+
+    def _should_upgrade(self) -> bool:
+        return self.url.startswith(self._server.socket_prefixes) and super()._should_upgrade()
+
+    # ---- responses
+
+    async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Run the application; add a Date to its response, and send no chunks to an HTTP/1.0 client."""
+
+        async def send_on(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                message = {**message, "headers": [*message.get("headers", ()), (b"date", http_date())]}
+                self._out.is_head_next = True
+            elif scope["http_version"] == "1.0":
+                if scope["method"] != "HEAD":
+                    self._out.write(message.get("body", b""))
+                # uvicorn would check the body against a Content-Length that may be missing. It still waits for slow
+                # clients.
+                message = {**message, "body": b""}
+            await send(message)
+
+        await self._server.app(scope, receive, send_on)
+
+    def on_response_complete(self) -> None:
+        self._out.flush()
+        super().on_response_complete()
+        if self._is_half_closed and self.cycle.response_complete:
+            self._out.close()
+
+    # ---- closing
+
+    def _cut(self, status: int) -> None:
+        """Send an error response, unless one is already in progress, and close the connection."""
+        if self._cut_off:
+            return
+        self._cut_off = True
+        if self.cycle is None or self.cycle.response_complete or not self.cycle.response_started:
+            self._out.write(ANSWERS[status])
+        self._out.close()
+
+    def _start_head_timer(self) -> None:
+        self._stop_head_timer()
+        self._head_timer = self.loop.call_later(HEAD_SECONDS_MAX, self._cut, 408)
+
+    def _stop_head_timer(self) -> None:
+        if self._head_timer is not None:
+            self._head_timer.cancel()
+            self._head_timer = None

@@ -1,0 +1,318 @@
+"""HTTP/1.1 without a socket: bytes go in, writes are looked at, and the test is the clock."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
+
+import pytest
+from starlette.types import Receive, Scope, Send
+
+from etcdkit.transport.http1.server import HALF_CLOSED_SECONDS, HEAD_SECONDS_MAX, GuardedHttp, HttpServer
+
+BODY = b'{"key":"YQ=="}'
+# What the JDK's HttpClient sends with its first request.
+OFFER = b"connection: Upgrade, HTTP2-Settings\r\nupgrade: h2c\r\nhttp2-settings: AAEAAEAA\r\n"
+
+
+class Line:
+    """A transport that keeps what is written, write by write."""
+
+    def __init__(self) -> None:
+        self.written: list[bytes] = []
+        self.is_closed = False
+
+    def write(self, data: bytes) -> None:
+        assert not self.is_closed
+        self.written.append(data)
+
+    def close(self) -> None:
+        self.is_closed = True
+
+    def is_closing(self) -> bool:
+        return self.is_closed
+
+    def pause_reading(self) -> None:
+        """The test hands over what it likes."""
+
+    resume_reading = pause_reading
+
+    def get_extra_info(self, name: str, default: Any = None) -> Any:
+        return default
+
+
+class Clock:
+    """The event loop, but for time: that passes when the test says so."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._timers: list[tuple[float, asyncio.Handle]] = []
+
+    def call_soon(self, callback: Callable[..., object], *arguments: Any) -> asyncio.Handle:
+        return self._loop.call_soon(callback, *arguments)
+
+    def create_task(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        return self._loop.create_task(work)
+
+    def call_later(self, delay: float, callback: Callable[..., object], *arguments: Any) -> asyncio.Handle:
+        handle = asyncio.Handle(callback, arguments, self._loop)
+        self._timers.append((delay, handle))
+        return handle
+
+    def let_pass(self, seconds: float) -> None:
+        """Run the timers that are due by then."""
+        due = [handle for delay, handle in self._timers if delay <= seconds and not handle.cancelled()]
+        for handle in due:
+            handle._run()
+
+
+async def echo(scope: Scope, receive: Receive, send: Send) -> None:
+    """Answer with the request's body."""
+    body, is_whole = b"", False
+    while not is_whole:
+        message = await receive()
+        body += message.get("body", b"")
+        is_whole = not message.get("more_body", False)
+    headers = [(b"content-length", b"%d" % len(body))]
+    await send({"type": "http.response.start", "status": 200, "headers": headers})
+    await send({"type": "http.response.body", "body": body})
+
+
+async def show_path(scope: Scope, receive: Receive, send: Send) -> None:
+    """Answer with the path, as it came."""
+    await send({"type": "http.response.start", "status": 200, "headers": []})
+    await send({"type": "http.response.body", "body": b"<%s>" % scope["raw_path"]})
+
+
+async def stream(scope: Scope, receive: Receive, send: Send) -> None:
+    """Answer in two pieces, of a length that is not known before."""
+    await send({"type": "http.response.start", "status": 200, "headers": []})
+    await send({"type": "http.response.body", "body": b"one ", "more_body": True})
+    await send({"type": "http.response.body", "body": b"two"})
+
+
+async def settle() -> None:
+    """Wait until the application has nothing more to do, and what it wrote has left."""
+    while len(asyncio.all_tasks()) > 1:
+        await asyncio.sleep(0)
+    await asyncio.sleep(0)
+
+
+def connected(test: Callable[[GuardedHttp, Line, Clock], Awaitable[None]], app: Any = echo) -> None:
+    """Run a test with a new connection to an application."""
+
+    async def run() -> None:
+        clock, line = Clock(asyncio.get_running_loop()), Line()
+        connection = HttpServer(app, loop=clock).connection()  # type: ignore[arg-type]
+        connection.connection_made(line)
+        await test(connection, line, clock)
+        connection.connection_lost(None)
+        await settle()
+
+    asyncio.run(run())
+
+
+def post(headers: bytes = b"", body: bytes = BODY) -> bytes:
+    return b"POST / HTTP/1.1\r\nhost: x\r\n%scontent-length: %d\r\n\r\n%s" % (headers, len(body), body)
+
+
+@pytest.mark.parametrize("piece_bytes", [1, 4096])
+def test_an_offer_to_upgrade_does_not_cost_the_body(piece_bytes: int) -> None:
+    chunked = b"POST / HTTP/1.1\r\nhost: x\r\n" + OFFER + b"transfer-encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n"
+    sent = post(OFFER) + chunked + b"GET / HTTP/1.1\r\nhost: x\r\n" + OFFER + b"\r\n" + post(body=b"the last")
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        for at in range(0, len(sent), piece_bytes):
+            connection.data_received(sent[at : at + piece_bytes])
+        await settle()
+
+        answers = b"".join(line.written).split(b"HTTP/1.1 200 OK\r\n")[1:]
+        assert [answer.partition(b"\r\n\r\n")[2] for answer in answers] == [BODY, b"hello", b"", b"the last"]
+
+    connected(test)
+
+
+def test_lines_of_a_head_may_end_in_lf() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        for _ in range(2):
+            connection.data_received(post().replace(b"\r\n", b"\n"))
+            await settle()
+
+        assert b"".join(line.written).count(b"\r\n\r\n" + BODY) == 2
+
+    connected(test)
+
+
+@pytest.mark.parametrize("piece_bytes", [1, 4096])
+def test_a_path_may_hold_any_letter(piece_bytes: int) -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        for sent in ("GET /é#1 HTTP/1.1\r\nhost: é\r\n\r\n".encode(), b"GET /\xff HTTP/1.1\r\nhost: x\r\n\r\n"):
+            for at in range(0, len(sent), piece_bytes):
+                connection.data_received(sent[at : at + piece_bytes])
+            await settle()
+
+        answers = b"".join(line.written)
+        assert b"</%C3%A9%231>" in answers and b"</%FF>" in answers
+
+    connected(test, show_path)
+
+
+def test_what_comes_behind_another_request_keeps_its_headers() -> None:
+    async def show_host(scope: Scope, receive: Receive, send: Send) -> None:
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        await send({"type": "http.response.body", "body": b"<%s>" % dict(scope["headers"])[b"host"]})
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(b"GET / HTTP/1.1\r\nhost: a\r\n\r\nGET / HTTP/1.1\r\nhost:")
+        connection.data_received("é#\r\n\r\n".encode())
+        await settle()
+        assert "<é#>".encode() in b"".join(line.written)
+
+    connected(test, show_host)
+
+
+def test_a_path_with_a_bad_escape_is_refused() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(b"GET /%zz HTTP/1.1\r\nhost: x\r\n\r\n")
+        await settle()
+        assert line.is_closed and b"".join(line.written).startswith(b"HTTP/1.1 400 ")
+
+    connected(test, show_path)
+
+
+def test_a_small_answer_leaves_in_one_write() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post())
+        await settle()
+
+        (answer,) = line.written
+        head, _, body = answer.partition(b"\r\n\r\n")
+        assert body == BODY
+        assert head.count(b"\r\nDate: ") == 1
+
+    connected(test)
+
+
+def test_http_1_0_gets_no_chunks() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(b"GET / HTTP/1.0\r\n\r\n")
+        await settle()
+
+        head, _, body = b"".join(line.written).partition(b"\r\n\r\n")
+        assert b"Transfer-Encoding" not in head
+        assert body == b"one two"
+        assert line.is_closed
+
+    connected(test, stream)
+
+
+def test_http_1_0_gets_the_length_where_it_is_known() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post().replace(b"HTTP/1.1", b"HTTP/1.0"))
+        await settle()
+
+        head, _, body = b"".join(line.written).partition(b"\r\n\r\n")
+        assert b"\r\nContent-Length: %d\r\n" % len(BODY) in head
+        assert body == BODY
+
+    connected(test)
+
+
+def test_a_client_that_only_sends_no_more_gets_its_answer() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post() + post())
+
+        assert connection.eof_received()
+        await settle()
+
+        assert b"".join(line.written).count(BODY) == 2
+        assert line.is_closed
+
+    connected(test)
+
+
+def test_a_client_that_sends_no_more_is_not_waited_for_long() -> None:
+    async def wait(scope: Scope, receive: Receive, send: Send) -> None:
+        while (await receive())["type"] != "http.disconnect":
+            pass
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post())
+        assert connection.eof_received()
+        assert not line.is_closed
+
+        clock.let_pass(HALF_CLOSED_SECONDS)
+
+        assert line.is_closed
+
+    connected(test, wait)
+
+
+def test_half_a_request_is_not_waited_for() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post()[:-1])
+
+        assert not connection.eof_received()
+
+    connected(test)
+
+
+REFUSED = {
+    "nonsense": (b"nonsense\r\n\r\n", b"400"),
+    "tunnel": (b"CONNECT x:1 HTTP/1.1\r\nhost: x\r\n" + OFFER + b"\r\n", b"400"),
+    "chunk that ends in lf": (
+        b"POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n2\nab\r\n0\r\n\r\n",
+        b"400",
+    ),
+    "large field": (b"GET / HTTP/1.1\r\nhost: x\r\na: " + b"b" * 70_000 + b"\r\n\r\n", b"431"),
+    "large body": (post(body=bytes(5_000_000)), b"413"),
+    "large trailer": (
+        b"POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n0\r\na: " + b"b" * 200_000 + b"\r\n\r\n",
+        b"431",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_a_request_that_costs_too_much_is_refused(name: str) -> None:
+    sent, status = REFUSED[name]
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(sent)
+        while not line.is_closed:
+            await asyncio.sleep(0)
+
+        assert line.written[0].startswith(b"HTTP/1.1 " + status)
+
+    connected(test)
+
+
+def test_a_head_that_does_not_end_is_cut() -> None:
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(b"GET / HTTP/1.1\r\n")
+
+        clock.let_pass(HEAD_SECONDS_MAX)
+
+        assert line.written[0].startswith(b"HTTP/1.1 408 ")
+        assert line.is_closed
+
+    connected(test)
+
+
+def test_nothing_is_written_after_a_client_with_two_requests_has_hung_up(caplog: pytest.LogCaptureFixture) -> None:
+    may_answer = asyncio.Event()
+
+    async def answer_late(scope: Scope, receive: Receive, send: Send) -> None:
+        await may_answer.wait()
+        await show_path(scope, receive, send)
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n" * 2)
+        line.close()
+        connection.connection_lost(None)
+        may_answer.set()
+        await settle()
+        assert line.written == [] and not caplog.records
+
+    connected(test, answer_late)
