@@ -246,7 +246,7 @@ def test_a_write_that_may_take_long_goes_to_the_disk_thread(tmp_path: Path, reas
             if reason == "cut":
                 member.wal.wal._encoder._segment_bytes = 1
             elif reason == "copy of the store":
-                member.backend.hold_commits(member.backend.start_defragment())
+                member.backend._jobs.hold(member.backend.start_defragment())
             elif reason == "stalls are expected":
                 member.raft_loop.expect_disk_stalls(True)
             forget_events(member)

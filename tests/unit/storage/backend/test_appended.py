@@ -86,7 +86,7 @@ def test_a_view_at_the_end_of_a_commit_has_them_once(tmp_path: Path) -> None:
         backend.append_records(make_parts(1, 2), 0)
         backend.end_entry(1, 1)
         backend.commit_soon()
-        while backend._commit is None or backend._commit._stage != _COMMITTING:
+        while backend._committer._commit is None or backend._committer._commit._stage != _COMMITTING:
             backend.poll(0.0)
         backend._worker.wait()
 

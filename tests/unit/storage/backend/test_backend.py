@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.backend import CONGESTED_BYTES
+from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.long_keys import PREFIX
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision

@@ -1,0 +1,322 @@
+"""The content of a backend, in three layers: writes go to the first, reads merge all.
+
+    put, delete --> live buffer --freeze--> frozen buffer --commit--> LMDB
+    get, scan   <-- live buffer <---------- frozen buffer <---------- one long-lived read transaction
+
+Rules
+  * The read transaction is renewed before the frozen buffer is dropped.
+  * The records of a large deletion wait beside the buffers, in `AppendedRecords`.
+  * Any failure poisons the layers: every later write or read raises StorageError.
+
+When to freeze and commit is decided in `committer`.
+"""
+
+from __future__ import annotations
+
+import resource
+import time
+from collections.abc import Iterable, Sequence
+from itertools import repeat
+from typing import Any, Final, NoReturn
+
+import lmdb
+
+from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.storage.backend.appended import AppendedRecords
+from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
+from etcdkit.storage.backend.cache import ValueCache
+from etcdkit.storage.backend.commit import Commit
+from etcdkit.storage.backend.full_disk import explain_failure
+from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
+from etcdkit.storage.backend.store_version import StoreVersion
+from etcdkit.storage.backend.view import BackendView
+from etcdkit.storage.backend.worker import Worker
+from etcdkit.storage.schema import buckets, meta
+from etcdkit.storage.schema.buckets import Bucket
+
+# Memory that an item takes besides its value: key, page header, dict entry.
+ITEM_BYTES: Final = 64
+# A read of many records copies this much out of LMDB before other requests run: about a millisecond.
+READ_BYTES_MAX: Final = 512 * 1024
+# It ends earlier after this time, if pages had to come from the disk.
+READ_SECONDS_MAX: Final = 0.003
+
+_MISSING: Final[Any] = object()
+_EMPTY: Final = empty_tables()
+
+
+class Layers:
+    """The buffers and LMDB under them. It is the base of `Backend`, so that a put pays for no further call."""
+
+    def __init__(self, version: StoreVersion) -> None:
+        self.version = version
+        self.error: StorageError | None = None
+        self.live_ops = 0  # Operations in the live buffer.
+        self.live_bytes = 0  # Their approximate size.
+        # WAL not synced yet: the raft loop applied an entry before the WAL holds it durably, so no commit may begin.
+        self.is_wal_unsynced = False
+        self._live: Any = empty_tables()  # Tables, or PoisonedTables.
+        self._frozen: Any = _EMPTY
+        self._appended = AppendedRecords()
+        self._has_deletes = False  # In the live buffer.
+        self._frozen_bytes = 0
+        self._boundary_ops = 0  # Invariant: equals live_ops exactly when no entry is half applied.
+        self._cache = ValueCache()
+        self._index = self._term = self._frozen_index = self._committed_index = 0
+        self._renew_reader()
+        self._read_indexes()
+
+    # -- writing
+
+    def put(self, bucket: Bucket, key: bytes, value: bytes) -> None:
+        """Set a key, in the live buffer."""
+        self._live[bucket][key] = value
+        self.live_ops += 1
+        self.live_bytes += len(value) + ITEM_BYTES
+
+    def append_records(self, parts: list[Table], value_bytes: int) -> None:
+        """Add records to the bucket `key`, without copying several parts. `value_bytes` is the size of all values.
+
+        The keys must ascend, and be above all earlier ones. No part may be empty, or be changed later.
+        """
+        table = self._live[buckets.KEY]
+        if len(parts) == 1:  # each part costs a commit one more turn
+            table.update(parts[0])
+        else:
+            self._appended.parts += parts
+        count = sum([len(part) for part in parts])
+        self.live_ops += count
+        self.live_bytes += value_bytes + ITEM_BYTES * count
+
+    def delete(self, bucket: Bucket, key: bytes) -> None:
+        """Remove a key, if it exists."""
+        self._live[bucket][key] = None
+        self._has_deletes = True
+        self.live_ops += 1
+        self.live_bytes += ITEM_BYTES
+
+    def end_entry(self, index: int, term: int) -> None:
+        """Move the consistent index to `index`: all effects of that entry are in the buffer."""
+        if index < self._index:
+            raise InvariantError(f"consistent index would go back from {self._index} to {index}")
+        self._index = index
+        self._term = term
+        self._boundary_ops = self.live_ops
+
+    def end_batch(self) -> None:
+        """Mark writes outside of entries (a batch of a compaction, bootstrap) as complete. Not inside an entry."""
+        self._boundary_ops = self.live_ops
+
+    # -- reading
+
+    def get(self, bucket: Bucket, key: bytes) -> bytes | None:
+        """Return the value of a key."""
+        value = self._live[bucket].get(key, _MISSING)
+        if value is _MISSING:
+            value = self._frozen[bucket].get(key, _MISSING)
+            if value is _MISSING:
+                try:
+                    value = self._reader.get(bucket, key)
+                except lmdb.Error as error:
+                    self._poison(error)
+                if value is None and bucket == buckets.KEY:
+                    return self._appended.get(key)
+        return value  # type: ignore[no-any-return]
+
+    def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
+        """Return the values of the first of `records` of the bucket `key`: at least one, and up to READ_BYTES_MAX.
+
+        Values that were read recently come from the cache and do not count.
+        """
+        return self._cache.get_many(records, self._fetch_records)
+
+    def _fetch_records(self, records: Sequence[bytes]) -> list[bytes | None]:
+        live: Table = self._live[buckets.KEY]
+        frozen: Table = self._frozen[buckets.KEY]
+        get, db = self._reader.get_stored, self._reader.dbs[buckets.KEY]
+        values: list[bytes | None] = []
+        size = 0
+        give_back_at, faults = time.perf_counter() + READ_SECONDS_MAX, -1
+        try:
+            for record in records:
+                value: bytes | None
+                if record in live:
+                    value = live[record]
+                elif record in frozen:
+                    value = frozen[record]
+                else:
+                    value = get(record, None, db)
+                    if value is None:
+                        value = self._appended.get(record)
+                values.append(value)
+                if value is not None:
+                    size += len(value)
+                    if size >= READ_BYTES_MAX:
+                        break
+                if len(values) % 4 == 0 and time.perf_counter() > give_back_at:
+                    known, faults = faults, resource.getrusage(resource.RUSAGE_THREAD).ru_majflt
+                    if 0 <= known < faults:
+                        break
+        except lmdb.Error as error:
+            self._poison(error)
+        return values
+
+    def get_many(self, bucket: Bucket, keys: Iterable[bytes]) -> list[bytes | None]:
+        """Return the values of many keys, in their order."""
+        live: Table = self._live[bucket]
+        frozen: Table = self._frozen[bucket]
+        if bucket in buckets.WITH_LONG_KEYS or self._appended.parts:
+            return [self.get(bucket, key) for key in keys]
+        get, db = self._reader.get_stored, self._reader.dbs[bucket]
+        try:
+            if not live and not frozen:
+                return list(map(get, keys, repeat(None), repeat(db)))
+            return [live[key] if key in live else frozen[key] if key in frozen else get(key, None, db) for key in keys]
+        except lmdb.Error as error:
+            self._poison(error)
+
+    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
+        """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all)."""
+        overlay = items_between(self._frozen[bucket], start, end)
+        overlay.update(items_between(self._live[bucket], start, end))
+        size = min(limit or CHUNK_ITEMS, CHUNK_ITEMS)
+        chunks = iterate_merged(self._reader, overlay, self._appended.parts, bucket, start, end, size)
+        try:
+            return collect_items(chunks, limit)
+        except (lmdb.Error, StorageError) as error:
+            self._poison(error)
+
+    def open_view(self) -> BackendView:
+        """Return a view of what is readable now; the caller closes it. Raise JobError."""
+        overlays = [{**self._frozen[bucket], **self._live[bucket]} for bucket in buckets.ALL]
+        try:
+            return BackendView(self.version, overlays, self._appended.parts[:])
+        except StorageError as error:  # too many read transactions are open: the store itself is fine
+            raise JobError(f"view: {error}") from error
+
+    @property
+    def consistent_index(self) -> int:
+        """Index of the last entry that was ended. Its effects are readable, but perhaps not on disk yet."""
+        return self._index
+
+    @property
+    def term(self) -> int:
+        """Term of that entry."""
+        return self._term
+
+    @property
+    def committed_index(self) -> int:
+        """The consistent index on disk."""
+        return self._committed_index
+
+    # -- sizes
+
+    def size_bytes(self) -> int:
+        """Return the size of the database with its free pages and the buffers: etcd's dbSize."""
+        return self._file_bytes + self.live_bytes + self._frozen_bytes
+
+    def size_in_use_bytes(self) -> int:
+        """Return the size without free pages: etcd's dbSizeInUse."""
+        return self._used_bytes + self.live_bytes + self._frozen_bytes
+
+    def overhead_bytes(self) -> int:
+        """Return by how much the same content is larger here than in bbolt, which puts small buckets on one page."""
+        return min(buckets.COUNT * self._page_bytes, self._file_bytes)
+
+    # -- for the committer
+
+    @property
+    def is_at_boundary(self) -> bool:
+        """Whether the live buffer holds no effect of a half-applied entry."""
+        return self._boundary_ops == self.live_ops
+
+    @property
+    def is_dirty(self) -> bool:
+        """Whether there is anything to freeze."""
+        return self.live_ops > 0 or self._index != self._frozen_index
+
+    def freeze(self, worker: Worker) -> Commit:
+        """Freeze the live buffer together with its consistent index, and begin its commit."""
+        if not self.is_at_boundary or self.is_wal_unsynced:
+            raise InvariantError("a commit inside of an entry, or of what the log does not hold yet")
+        tables: Tables = self._live
+        if self._index != self._frozen_index:
+            tables[buckets.META][meta.CONSISTENT_INDEX] = meta.encode_u64(self._index)
+            tables[buckets.META][meta.TERM] = meta.encode_u64(self._term)
+        commit = Commit(
+            self.version,
+            worker,
+            tables,
+            self._appended.freeze(),
+            has_deletes=self._has_deletes,
+            buffer_bytes=self.live_bytes,
+            buffer_items=self.live_ops,
+        )
+        self._frozen, self._frozen_bytes, self._frozen_index = tables, self.live_bytes, self._index
+        self._clear_live()
+        return commit
+
+    def drop_frozen(self) -> None:
+        """The frozen buffer is on disk: reads find it there from now on."""
+        self.switch_version(self.version)
+        self._frozen, self._frozen_bytes = _EMPTY, 0
+        self._appended.drop_frozen()
+        self._committed_index = self._frozen_index
+
+    def switch_version(self, version: StoreVersion) -> None:
+        """Read the last commit of `version` from now on."""
+        old_reader, self.version = self._reader, version
+        self._renew_reader()
+        old_reader.close()
+
+    def reset(self) -> None:
+        """Drop all but the content of LMDB."""
+        self._cache.clear()
+        self._clear_live()
+        self._frozen, self._frozen_bytes = _EMPTY, 0
+        self._appended = AppendedRecords()
+        self._read_indexes()
+
+    def grow_map(self) -> bool:
+        """Make the map larger if the next commits may need it; return False if open views prevent that."""
+        size = self.version.find_larger_map(self._file_bytes + self.live_bytes)
+        if size is None or self.version.pins > 0:
+            return size is None
+        self._reader.close()
+        try:
+            self.version.resize_map(size)
+        except lmdb.Error as error:
+            self._poison(error)
+        self._renew_reader()
+        return True
+
+    # -- internal
+
+    def _clear_live(self) -> None:
+        self._live = empty_tables()
+        self.live_ops = self._boundary_ops = self.live_bytes = 0
+        self._has_deletes = False
+
+    def _read_indexes(self) -> None:
+        self._index = meta.decode_u64(self._reader.get(buckets.META, meta.CONSISTENT_INDEX))
+        self._term = meta.decode_u64(self._reader.get(buckets.META, meta.TERM))
+        self._frozen_index = self._committed_index = self._index
+
+    def _renew_reader(self) -> None:
+        self._reader = BackendReader(self.version)
+        page_bytes: int = self.version.env.stat()["psize"]
+        self._page_bytes = page_bytes
+        self._file_bytes = (self.version.env.info()["last_pgno"] + 1) * page_bytes
+        self._used_bytes = min(self._file_bytes, self._reader.pages_in_use() * page_bytes)
+
+    def _poison(self, error: Exception) -> NoReturn:
+        failure = error if isinstance(error, StorageError) else StorageError(f"backend: {error}")
+        if self.error is None:
+            failure = explain_failure(failure, self.version.path)
+        self._set_failed(failure)
+        raise failure from error
+
+    def _set_failed(self, failure: StorageError) -> None:
+        self.error = failure
+        self._live = self._frozen = PoisonedTables(failure)
