@@ -17,7 +17,7 @@ from etcdkit.raft.tracker import Tracker
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.consensus.write_queue import WriteQueue
 from etcdkit.server.requests.read_index import ReadQueue
-from etcdkit.server.requests.service import Service
+from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.faults import Faults
@@ -81,12 +81,12 @@ def promise_at_once(self: RaftNode) -> Any:
 right_take = RaftNode.take_effects
 
 
-def reuse_context(self: Service) -> bytes | None:
+def reuse_context(self: Reads) -> bytes | None:
     """All rounds of a member under one name: an answer to an old one confirms a new one."""
-    if not self._reads.wants_round:
+    if not self._queue.wants_round:
         return None
     now = self._loop.time()
-    self._reads.start_round(b"reads", now, now + self._timeout_seconds)
+    self._queue.start_round(b"reads", now, now + self._timeout_seconds)
     return b"reads"
 
 
@@ -212,7 +212,7 @@ BUGS: dict[str, Bug] = {
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(
-        patch=Patch(Service, "close_read_round", reuse_context), world=divided, first=100
+        patch=Patch(Reads, "close_read_round", reuse_context), world=divided, first=100
     ),
     "keys of v2 clients expire by each member's own clock": Bug(
         patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)

@@ -91,7 +91,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         call_later=server.environment.loop.call_later,
     )
     dispatcher = Dispatcher(service, header, tasks, slow_calls)
-    kv = KvApi(service, dispatcher, header, server.upkeep.compactions, txn_ops_max=config.max_txn_ops)
+    kv = KvApi(service, server.reads, dispatcher, header, server.upkeep.compactions, txn_ops_max=config.max_txn_ops)
     permissions = state.applier.permissions
     lease = LeaseApi(dispatcher, header, state.lessor, server.request_ids, renewer, permissions)
     cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration, read_urls)

@@ -51,8 +51,8 @@ def _refresh_server(source: MetricsSource, server: Server) -> None:
     source.proposals_pending = service.proposals_pending
     source.proposals_failed_total = service.proposals_failed
     source.slow_apply_total = server.apply_times.slow_total
-    source.slow_read_indexes_total = service.slow_read_indexes
-    source.read_indexes_failed_total = service.read_indexes_failed
+    source.slow_read_indexes_total = server.reads.slow_read_indexes
+    source.read_indexes_failed_total = server.reads.read_indexes_failed
     source.snapshot_apply_in_progress_total = server.snapshots.installing
     source.quota_backend_bytes = server.quota.limit_bytes or 0
 

@@ -47,7 +47,7 @@ class ServerOps:
 
     async def check_read(self, *, serializable: bool) -> None:
         if serializable:
-            self._server.service.range_now(rpc_pb2.RangeRequest(key=b"\0"))
+            self._server.store.range(rpc_pb2.RangeRequest(key=b"\0"))
         else:
             await self._server.service.wait_linearizable()
 

@@ -54,6 +54,8 @@ from etcdkit.server.requests.apply_times import ApplyTimes
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.quota import Quota
+from etcdkit.server.requests.reads import Reads
+from etcdkit.server.requests.responses import Responses
 from etcdkit.server.requests.service import Service
 from etcdkit.server.requests.slow_reads import SlowReads
 from etcdkit.server.requests.timeout_reasons import TimeoutReasons
@@ -67,7 +69,7 @@ from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.lease.clock import LeaseClock
 from etcdkit.state.members.change import REMOVED
 from etcdkit.state.watch.watchable_store import WatchableStore
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 # The interval of tasks that are not urgent: request timeouts, expired leases, progress notifications.
 SLOW_TASKS_SECONDS: Final = 0.1
@@ -89,7 +91,7 @@ class Server:
         environment: Environment,
         settings: ServerSettings,
         recovered: Recovered,
-        backend: Backend,
+        backend: ServerBackend,
         compactor: Compactor | None = None,
     ) -> None:
         """`compactor` decides when to compact automatically; None: never."""
@@ -219,11 +221,24 @@ class Server:
     def _build_requests(self, waiting: dict[int, int]) -> None:
         environment, settings = self.environment, self.settings
         self.quota = Quota(self.backend, settings.quota_backend_bytes)
+        self._responses = Responses(environment.loop)
+        self.reads = Reads(
+            self._responses,
+            loop=environment.loop,
+            raft_loop=self.raft_loop,
+            store=self.store,
+            request_ids=self.request_ids,
+            timeout_seconds=settings.request_timeout_seconds,
+            permissions=self.state.applier.permissions,
+            stopwatch=environment.stopwatch,
+            slow_reads=SlowReads(self.apply_times, slow_seconds=settings.warning_apply_duration_seconds),
+        )
         self.service = Service(
+            self._responses,
+            self.reads,
             loop=environment.loop,
             raft_loop=self.raft_loop,
             raft=self.raft,
-            store=self.store,
             quota=self.quota,
             alarms=self.state.alarms,
             request_ids=self.request_ids,
@@ -233,8 +248,6 @@ class Server:
             prefers_revocations=settings.priority_request,
             permissions=self.state.applier.permissions,
             waiting=waiting,
-            stopwatch=environment.stopwatch,
-            slow_reads=SlowReads(self.apply_times, slow_seconds=settings.warning_apply_duration_seconds),
             timeout_reasons=TimeoutReasons(
                 self.raft, self.peers.network, election_timeout_seconds=settings.election_timeout_seconds
             ),
@@ -310,8 +323,8 @@ class Server:
         await self.upkeep.check_before_serving(is_new=self.recovered.is_new)
         self._listener = listener
         self._core_wait.sample()
-        self.service.connect(listener)
-        self.raft_loop.start(self.service, self, self.peers.network, self.snapshots)
+        self._responses.connect(listener)
+        self.raft_loop.start(self.service, self.reads, self, self.peers.network, self.snapshots)
         self._periodic.every(self.settings.tick_seconds, self._tick, "heartbeat")
         self._periodic.every(SLOW_TASKS_SECONDS, self._run_slow_tasks, "timeouts and leases")
         self._periodic.every(SYNC_SECONDS, self._propose_v2_sync, "expired v2 keys")
@@ -402,7 +415,7 @@ class Server:
             self._listener.on_status_change()
         if self.leases.waits_for_term and self.raft.applied_term == self.raft.term:
             self.leases.start_expiry()
-        self.service.answer_reads(applied_index)
+        self.reads.serve_ready(applied_index)
         if self.store.record_changes:
             changes = self.store.take_changes()
             if changes:
@@ -422,6 +435,7 @@ class Server:
         self.leader_changes_seen += leader_id != 0
         self._leaderless_since = None if leader_id else self.environment.loop.time()
         self.service.on_leader_change(leader_id)
+        self.reads.on_leader_change(leader_id)
         self.leases.on_leader_change(is_self=is_self)
         self.cluster.on_leader_change(leader_id, is_self=is_self)
         self.upkeep.on_leader_change(is_self=is_self)
@@ -481,6 +495,7 @@ class Server:
     def _run_slow_tasks(self) -> None:
         now = self.environment.loop.time()
         self.service.expire(now)
+        self.reads.expire(now)
         self.watches.tick(now)
         self._listener.tick(now)
         self._end_leaderless(now)

@@ -17,14 +17,14 @@ from etcdkit.state.auth.token_options import make_tokens
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 
 def build_state(
     environment: Environment,
     settings: ServerSettings,
     recovered: Recovered,
-    backend: Backend,
+    backend: ServerBackend,
     *,
     waiting: Container[int],
     lease_clock: Callable[[], float],
@@ -74,7 +74,7 @@ def build_state(
 
 
 def _build_membership(
-    environment: Environment, settings: ServerSettings, recovered: Recovered, backend: Backend
+    environment: Environment, settings: ServerSettings, recovered: Recovered, backend: ServerBackend
 ) -> ClusterMembership:
     log = environment.log
     ids = {"cluster_id": recovered.cluster_id, "member_id": recovered.member_id}

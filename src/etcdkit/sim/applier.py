@@ -8,11 +8,11 @@ from typing import Final
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.sim.agreement import SharedHistory, V2Tree
-from etcdkit.sim.backend import VirtualBackend
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import KEYS_NAMESPACE
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 # What an entry takes by the stopwatch: so long that a few of them fill a turn.
 ENTRY_SECONDS: Final = 0.001
@@ -26,7 +26,7 @@ class ReportingApplier:
     """Implements `server.consensus.interfaces.EntryApplier`."""
 
     def __init__(
-        self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: VirtualBackend, v2store: V2Store
+        self, applier: EntryApplier, history: SharedHistory, member_id: int, backend: ServerBackend, v2store: V2Store
     ) -> None:
         self._v2store = v2store
         self._applier = applier

@@ -91,7 +91,7 @@ class VirtualView:
 
 
 class VirtualBackend:
-    """The part of `storage.backend.Backend` that the server uses."""
+    """Implements `bucket_store.ServerBackend`, except for the background jobs: see sim.backend_jobs."""
 
     def __init__(
         self,
@@ -202,6 +202,9 @@ class VirtualBackend:
     def size_in_use_bytes(self) -> int:
         return 0
 
+    def take_commit_durations(self) -> list[float]:
+        return []
+
     @property
     def is_at_boundary(self) -> bool:
         """Whether no entry is half applied."""
@@ -231,7 +234,6 @@ class VirtualBackend:
             self._dirty_since = now
         return self._is_commit_asked or now - self._dirty_since >= self._interval_seconds
 
-    @property
     def is_committing(self) -> bool:
         return self._freeze is not None
 
@@ -273,7 +275,7 @@ class VirtualBackend:
         return self.is_congested()
 
     def is_congested(self) -> bool:
-        return self.is_committing and self.database.mark >= self._congested_steps
+        return self.is_committing() and self.database.mark >= self._congested_steps
 
     def has_work(self) -> bool:
         return False

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from etcdkit.sim.backend import Database, Tables, VirtualBackend
 from etcdkit.sim.disk import Disk
@@ -36,6 +36,9 @@ class VirtualExport:
 
     def poll(self) -> bool:
         return self._done_at is not None and self._backend.now >= self._done_at
+
+    def poll_end(self) -> bool:
+        return self.poll()
 
     def cancel(self) -> None:
         self._is_cancelled = True
@@ -93,17 +96,23 @@ class VirtualInstall:
 
 
 class JobBackend(VirtualBackend):
-    """The store of a running member, with its background jobs."""
+    """The store of a running member, with its background jobs. Implements `bucket_store.ServerBackend`."""
 
     def __init__(self, disk: Disk, **timing: Any) -> None:
         """`timing`: see `VirtualBackend`."""
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
 
-    def start_export(self, path: Path, on_decided: Callable[[], None] | None = None) -> VirtualExport:
-        job = VirtualExport(self, self._disk.scratch, str(path), on_decided, self._commit_seconds)
+    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> VirtualExport:
+        job = VirtualExport(self, self._disk.scratch, str(target), on_decided, self._commit_seconds)
         self.add_job(job)
         return job
+
+    def start_defragment(self) -> NoReturn:
+        raise JobError("defragmentation: a simulated store has no pages")
+
+    def start_hash(self) -> NoReturn:
+        raise JobError("hash: a simulated store is compared by the simulator itself")
 
     def start_install(
         self, path: Path, build: object, read: object, on_replaced: Callable[[Any], None]

@@ -152,9 +152,9 @@ class SimulatedProcess:
         )
         if not snapshot.is_empty():
             recovered.v2store.recovery(snapshot.data)
-        check_backend(recovered, as_any(self.backend))
+        check_backend(recovered, self.backend)
         recovered.hard_state = commit_applied(recovered.hard_state, self.backend.consistent_index)
-        prepare_backend(as_any(self.backend))
+        prepare_backend(self.backend)
         if faults.forgets_vote:
             recovered.hard_state.vote = 0
         return recovered
@@ -235,7 +235,7 @@ class SimulatedProcess:
         else:
             kind, message = to_proposal(operation.request)
             if isinstance(operation.request, Range):
-                service.submit_range(number, message, auth_info)
+                self.server.reads.submit_range(number, message, auth_info)
                 return
             body = message.SerializeToString()
             request: object = message
@@ -310,7 +310,7 @@ class SimulatedProcess:
         self.loop.kill()
         if self.wal.tear != 0 and self._rng.random() < 0.5:  # 0: it has just died in that job
             self.disk_queue.interrupt(self.wal, self._rng.randrange(4))
-        if self.backend.is_committing and self._rng.random() < 0.5:
+        if self.backend.is_committing() and self._rng.random() < 0.5:
             self.backend.finish_commit()
         self.disk.database.roll_back()
         self.disk.scratch.clear()

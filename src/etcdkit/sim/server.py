@@ -17,9 +17,9 @@ from etcdkit.server.server import Server
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.sim.applier import ReportingApplier, read_v2_tree
-from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.clock import ProcessLoop, as_any
 from etcdkit.sim.context import Context
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 
 class SlowSlices:
@@ -46,17 +46,17 @@ class ObservedServer(Server):
         environment: Environment,
         settings: ServerSettings,
         recovered: Recovered,
-        backend: VirtualBackend,
+        backend: ServerBackend,
         compactor: Compactor | None,
     ) -> None:
         self._context = context
         context.history.check_start(recovered.member_id, recovered.hard_state.term)
-        super().__init__(environment, settings, recovered, as_any(backend), compactor)
+        super().__init__(environment, settings, recovered, backend, compactor)
         self.raft_core = self.raft._raft
 
     def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
         self.applier = ReportingApplier(
-            applier, self._context.history, self.member_id, as_any(self.backend), self.state.v2store
+            applier, self._context.history, self.member_id, self.backend, self.state.v2store
         )
         return super()._build_raft_loop(as_any(SlowSlices(as_any(loop), self.applier)), self.applier)
 

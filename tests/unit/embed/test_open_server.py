@@ -40,7 +40,7 @@ def test_a_restart_knows_keys_leases_and_members(tmp_path: Path) -> None:
 
     async def second() -> None:
         async with running_server(tmp_path, elect=False) as (server, _):
-            answer = server.service.range_now(RangeRequest(key=b"a"))
+            answer = server.store.range(RangeRequest(key=b"a"))
             assert [kv.value for kv in RangeResponse.FromString(answer.body).kvs] == [b"v"]
             assert server.state.lessor.keys_of(7) == [b"a"]
         async with running_server(tmp_path) as (server, _):

@@ -20,7 +20,7 @@ MANY = INLINE_PROPOSALS_ALONE_MAX + 1  # so many are written on the disk thread
 
 
 class LoopRecorder:
-    """Implements `Requests` and `LoopListener` of `consensus.interfaces`."""
+    """Implements `Requests`, `ReadRounds` and `LoopListener` of `consensus.interfaces`."""
 
     def __init__(self, member: MemberOnDisk) -> None:
         self.member = member
@@ -76,7 +76,7 @@ async def open_recorded(
     async with open_member(directory, is_started=False, **options) as member:
         recorder = LoopRecorder(member)
         network = member.network if make_network is None else make_network(member)
-        member.raft_loop.start(recorder, recorder, network, member.snapshots)
+        member.raft_loop.start(recorder, recorder, recorder, network, member.snapshots)
         yield member, recorder
 
 

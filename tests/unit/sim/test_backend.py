@@ -118,7 +118,7 @@ def test_a_commit_takes_time_and_is_all_or_nothing() -> None:
     backend.poll(0.0)
     backend.put(buckets.KEY, b"a", b"2")
     backend.end_entry(2, 1)
-    assert backend.is_committing and backend.committed_index == 0
+    assert backend.is_committing() and backend.committed_index == 0
 
     backend.poll(0.5)
     assert backend.committed_index == 1
@@ -156,7 +156,7 @@ def test_half_an_entry_is_not_committed() -> None:
     backend.put(buckets.KEY, b"a", b"1")
     backend.commit_soon()
     backend.poll(0.0)
-    assert not backend.is_committing
+    assert not backend.is_committing()
 
 
 def test_it_adopts_another_database() -> None:

@@ -11,6 +11,7 @@ from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, refuse
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
+from etcdkit.server.requests.reads import Reads
 from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
@@ -37,6 +38,7 @@ class KvApi:
     def __init__(
         self,
         service: Service,
+        reads: Reads,
         dispatcher: Dispatcher,
         header: HeaderEncoder,
         compactions: CompactionRunner,
@@ -44,6 +46,7 @@ class KvApi:
         txn_ops_max: int,
     ) -> None:
         self._service = service
+        self._reads = reads
         self._dispatcher = dispatcher
         self._header = header
         self._compactions = compactions
@@ -62,7 +65,7 @@ class KvApi:
         try:
             request = _parse_range(call.message)
             check_range_request(request)
-            self._service.submit_range(self._dispatcher.take_call_id(call), request, auth_info_of(call))
+            self._reads.submit_range(self._dispatcher.take_call_id(call), request, auth_info_of(call))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
@@ -83,9 +86,7 @@ class KvApi:
             if is_txn_readonly(plan):
                 call_id = self._dispatcher.take_call_id(call)
                 serializable = is_txn_serializable(plan)
-                self._service.submit_readonly_txn(
-                    call_id, plan, serializable=serializable, auth_info=auth_info_of(call)
-                )
+                self._reads.submit_readonly_txn(call_id, plan, serializable=serializable, auth_info=auth_info_of(call))
             else:
                 self._dispatcher.propose(call, kinds.TXN, plan, body)
         except (EtcdError, DecodeError) as error:

@@ -32,7 +32,7 @@ from etcdkit.server.bootstrap.join_cluster import ExistingCluster
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalContents, WalSnapshot, valid_snapshot_entries
@@ -136,7 +136,7 @@ def recover(folders: Folders, identity: Identity, *, unsafe_no_fsync: bool = Fal
     return _restart(folders, snapshotter, identity, unsafe_no_fsync)
 
 
-def prepare_backend(backend: Backend) -> None:
+def prepare_backend(backend: ServerBackend) -> None:
     """Make the store look like that of etcd 3.5 after a start."""
     # A snapshot of 3.6 or later brings it. In our own snapshots it would claim a version that they do not have.
     if backend.get(buckets.META, meta.STORAGE_VERSION) is not None:
@@ -146,7 +146,7 @@ def prepare_backend(backend: Backend) -> None:
     backend.end_batch()
 
 
-def check_backend(recovered: Recovered, backend: Backend) -> None:
+def check_backend(recovered: Recovered, backend: ServerBackend) -> None:
     """Raise LogRefused if log and backend cannot belong to the same member.
 
     If the backend is older than the snapshot before the log's first entry, the entries between them are lost. If it is

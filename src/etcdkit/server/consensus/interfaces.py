@@ -11,10 +11,14 @@ from etcdkit.state.apply.applier import Result
 
 
 class Requests(Protocol):
-    """The requests that wait for raft. `server.requests.service` implements it."""
+    """The proposals that wait for raft. `server.requests.service` implements it."""
 
     def on_results(self, results: list[tuple[int, Result | None]]) -> None:
         """Requests were applied: (request id, response to the proposer)."""
+
+
+class ReadRounds(Protocol):
+    """The linearizable reads that wait for raft. `server.requests.reads` implements it."""
 
     def close_read_round(self) -> bytes | None:
         """Begin a ReadIndex round for the reads that wait. Return its context, or None if no read waits."""

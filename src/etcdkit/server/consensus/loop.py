@@ -10,6 +10,9 @@ are collected for batch n+1.
 An entry that takes long to apply (it reads or deletes many keys) gets a slice of each turn. Later entries wait;
 messages, serializable reads and watches continue. Many entries are spread over turns in the same way.
 
+No response before the sync: the only member of a cluster applies a write before it is durable (see `write_queue`).
+Nothing may leave the loop in between: no result, no message, no call of the listener. `_check_synced` guards each exit.
+
 Any error of the disk or of apply stops the member: `on_failure` is called once, and nothing is acknowledged afterwards.
 Work beside the change of state must not do that: see base.isolation.
 """
@@ -34,6 +37,7 @@ from etcdkit.server.consensus.interfaces import (
     EntryApplier,
     LoopListener,
     MessageSender,
+    ReadRounds,
     Requests,
     SnapshotExchange,
     Stopwatch,
@@ -83,6 +87,7 @@ class RaftLoop:
         self._backend = backend
         self._apply_times = apply_times
         self._requests: Requests | None = None
+        self._reads: ReadRounds | None = None
         self._listener: LoopListener | None = None
         self._network: MessageSender | None = None
         self._snapshots: SnapshotExchange | None = None
@@ -112,6 +117,7 @@ class RaftLoop:
     def start(
         self,
         requests: Requests,
+        reads: ReadRounds,
         listener: LoopListener,
         network: MessageSender | None = None,
         snapshots: SnapshotExchange | None = None,
@@ -120,6 +126,7 @@ class RaftLoop:
         if self._early_failure is not None:
             raise self._early_failure
         self._requests = requests
+        self._reads = reads
         self._listener = listener
         self._network = network
         self._snapshots = snapshots
@@ -224,14 +231,14 @@ class RaftLoop:
 
     def _turn(self) -> None:
         self._is_scheduled = False
-        raft, requests = self._raft, self._requests
-        assert requests is not None
+        raft, reads = self._raft, self._reads
+        assert reads is not None
         if raft.leader_id:
             if self._has_postponed and raft.is_alone:
                 self.schedule()  # new proposals would wait behind those entries anyway, so let them share one sync
             elif not (self._proposals.is_empty or self._writes.is_writing):
                 self._propose_waiting()
-            while (context := requests.close_read_round()) is not None:
+            while (context := reads.close_read_round()) is not None:
                 raft.read_index(context)
         self._pump()
 
@@ -249,9 +256,23 @@ class RaftLoop:
                 self._proposals.entries = entries + self._proposals.entries
 
     def _refuse(self, entries: list[Entry], error: EtcdError) -> None:
-        assert self._requests is not None
         proposals = [entry.request for entry in entries if isinstance(entry.request, Proposal)]
-        self._requests.on_results([(proposal.request_id, error) for proposal in proposals])
+        self._respond([(proposal.request_id, error) for proposal in proposals])
+
+    def _respond(self, results: list[tuple[int, Result | None]]) -> None:
+        assert self._requests is not None
+        self._check_synced("a result")
+        self._requests.on_results(results)
+
+    def _check_synced(self, what: str) -> None:
+        if not self._writes.is_synced:
+            raise InvariantError(f"{what} would leave before the sync of the log")
+
+    def _synced_listener(self) -> LoopListener:
+        """Return the listener, which may answer reads, send events and messages, or begin a snapshot."""
+        assert self._listener is not None
+        self._check_synced("the state")
+        return self._listener
 
     def _pump(self) -> None:
         raft, listener = self._raft, self._listener
@@ -269,14 +290,14 @@ class RaftLoop:
             # Last: the responses to peers are sent by now, and the disk thread works at the same time.
             if not self._apply_waiting():
                 break
-        self._writes.sync()
+        self._writes.sync()  # a write whose entries were not applied in this turn
         self._writes.start()  # the last job may have left writes waiting, and caused no effect
         if self._wants_campaign and raft.applied_index == raft.committed_index:
             self._wants_campaign = False
             raft.campaign()
             self.schedule()
         applied = self._stopwatch()
-        listener.after_turn(raft.applied_index)  # before the backend: responses need not wait for it
+        self._synced_listener().after_turn(raft.applied_index)  # before the backend: responses need not wait for it
         answered = self._stopwatch()
         self._send_rest_later()
         self._poll_backend()
@@ -292,7 +313,7 @@ class RaftLoop:
         """Write, send and report; entries to apply are only queued."""
         write = effects.write
         if write is not None or effects.messages:
-            self._writes.sync()
+            self._writes.sync()  # the WAL takes one unsynced batch at a time, and messages may rely on it
         if effects.messages:
             self._outbox.add(effects.messages)
             if not _may_wait_for_answers(effects):
@@ -301,13 +322,12 @@ class RaftLoop:
             self._writes.add(write)
         self._writes.start()
         if effects.leader_changed:
-            assert self._listener is not None
-            self._writes.sync()
-            self._listener.on_leader_change(self._raft.leader_id, is_self=self._raft.is_leader)
+            self._writes.sync()  # the new term is durable before clients learn of it
+            self._synced_listener().on_leader_change(self._raft.leader_id, is_self=self._raft.is_leader)
             self.schedule()
         for context, index in effects.confirmed_reads:
-            assert self._requests is not None
-            self._requests.on_reads_confirmed(context, index)
+            assert self._reads is not None
+            self._reads.on_reads_confirmed(context, index)
         if effects.apply is not None:
             self._to_apply.append(effects.apply)
 
@@ -371,6 +391,7 @@ class RaftLoop:
         network, messages = self._network, self._outbox.take()
         if not messages:
             return
+        self._check_synced("a message")
         if network is None:
             raise InvariantError(f"a member alone has {len(messages)} messages for others")
         snapshots = [message for message in messages if message.type == MSG_SNAP]
@@ -402,7 +423,6 @@ class RaftLoop:
 
     def _apply(self, apply: Apply) -> None:
         """Apply entries in order. One that needs more turns goes back to the queue, with all entries after it."""
-        assert self._requests is not None and self._listener is not None
         results: list[tuple[int, Result | None]] = []
         apply_entry, append = self._applier.apply_entry, results.append
         times = self._apply_times
@@ -426,15 +446,15 @@ class RaftLoop:
                 if times is not None:
                     _record(times, entry, outcome[1], ended - began)
             else:
-                self._writes.sync()
-                self._listener.on_conf_change(entry)
+                self._writes.sync()  # the change is answered at once, and new members get messages
+                self._synced_listener().on_conf_change(entry)
                 ended = self._stopwatch()
             began = ended
         self._apply_seconds += ended - first
-        self._writes.sync()
+        self._writes.sync()  # the disk has worked during the apply; the results wait for it
         if apply.entries:
             self._raft.applied(apply)
-            self._requests.on_results(results)
+            self._respond(results)
 
     def _put_back(self, apply: Apply, unfinished: Entry) -> Apply:
         """Queue an unfinished entry and all after it for the next turn; return the entries that are applied."""

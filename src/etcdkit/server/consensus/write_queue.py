@@ -103,6 +103,11 @@ class WriteQueue:
     def is_empty(self) -> bool:
         return not self._waiting
 
+    @property
+    def is_synced(self) -> bool:
+        """Whether the WAL durably holds all that was applied."""
+        return self._unsynced is None
+
     def add(self, write: Write) -> None:
         """Write it now, on the event loop, or let it wait for the disk thread."""
         if self._is_worth_the_thread(write):

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.size_estimate import KEY_OVERHEAD_BYTES, LEASE_COST_BYTES, put_cost, txn_cost
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 QUOTA_BYTES_DEFAULT: Final = 2 * 1024 * 1024 * 1024
 QUOTA_BYTES_SUGGESTED_MAX: Final = 8 * 1024 * 1024 * 1024
@@ -22,7 +22,7 @@ UNLIMITED_BYTES: Final = 1 << 60
 class Quota:
     """`limit_bytes` is None if the operator disabled the quota with a negative number."""
 
-    def __init__(self, backend: Backend, quota_backend_bytes: int) -> None:
+    def __init__(self, backend: ServerBackend, quota_backend_bytes: int) -> None:
         self._backend = backend
         self.limit_bytes: int | None = quota_backend_bytes or QUOTA_BYTES_DEFAULT
         if quota_backend_bytes < 0:

@@ -26,7 +26,8 @@ from etcdkit.base.isolation import report_failure
 from etcdkit.base.log import log_warn
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
-from etcdkit.server.requests.service import Service, settle
+from etcdkit.server.requests.responses import settle
+from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.v2store import V2Event, V2Store, V2Watcher

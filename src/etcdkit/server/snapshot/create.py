@@ -21,7 +21,7 @@ from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.state.v2store import Moment, V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 
@@ -36,7 +36,7 @@ class SnapshotCreator:
         max_wals: int,
         max_snapshots: int,
         last_index: int,
-        backend: Backend,
+        backend: ServerBackend,
         v2store: V2Store,
         wal: Wal,
         snapshotter: Snapshotter,

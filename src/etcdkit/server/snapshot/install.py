@@ -27,7 +27,7 @@ from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.restore import Restored, read_store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.snap import Snapshotter
@@ -40,7 +40,7 @@ class SnapshotInstaller:
     def __init__(
         self,
         *,
-        backend: Backend,
+        backend: ServerBackend,
         snapshotter: Snapshotter,
         wal: Wal,
         disk: DiskThread,

@@ -29,7 +29,7 @@ from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.state.v2store import Moment, V2Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs import JobError
 
 # Each needs disk space for a copy of the store until the follower has received it; further followers wait.
@@ -64,7 +64,7 @@ class SnapshotSender:
     def __init__(
         self,
         *,
-        backend: Backend,
+        backend: ServerBackend,
         v2store: V2Store,
         raft: RaftNode,
         replay: LogReplay,

@@ -20,7 +20,7 @@ from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.state.apply.state_machine import StateMachine
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.transport.peer import PeerNetwork
 
 
@@ -32,7 +32,7 @@ class Snapshots:
         environment: Environment,
         settings: ServerSettings,
         recovered: Recovered,
-        backend: Backend,
+        backend: ServerBackend,
         state: StateMachine,
         *,
         raft: RaftNode,

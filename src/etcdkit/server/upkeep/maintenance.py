@@ -27,7 +27,7 @@ from etcdkit.state.alarm import AlarmStore, name_alarm
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.jobs import JobError
 
@@ -53,7 +53,7 @@ class Maintenance:
         raft: RaftNode,
         member_id: int,
         store: Store,
-        backend: Backend,
+        backend: ServerBackend,
         alarms: AlarmStore,
         membership: ClusterMembership,
         quota: Quota,

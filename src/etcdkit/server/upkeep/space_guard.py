@@ -23,7 +23,7 @@ from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 CHECK_SECONDS: Final = 10.0
 # Defragmentation writes a new copy of the store: it must be worth that.
@@ -39,7 +39,7 @@ class SpaceGuard:
         self,
         percent: int,
         *,
-        backend: Backend,
+        backend: ServerBackend,
         store: Store,
         quota: Quota,
         raft: RaftNode,

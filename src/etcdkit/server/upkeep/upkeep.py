@@ -25,7 +25,7 @@ from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
-from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 
 class Upkeep:
@@ -36,7 +36,7 @@ class Upkeep:
         environment: Environment,
         settings: ServerSettings,
         state: StateMachine,
-        backend: Backend,
+        backend: ServerBackend,
         *,
         raft: RaftNode,
         service: Service,

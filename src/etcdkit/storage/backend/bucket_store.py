@@ -1,15 +1,19 @@
-"""The interface of the store that the state machine uses: buckets to read and write, and a boundary after each entry.
+"""The interfaces of the backend: `BucketStore` for the state machine, `ServerBackend` for the rest of a server.
 
-The backend and the simulator both implement it. It is a Protocol because code compiled by mypyc would accept only one
-of them if its parameter had a class as its type.
+The backend and the simulator both implement them, and mypy checks that. They are protocols because code compiled by
+mypyc would accept only one of the two if its parameter had a class as its type.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Protocol
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, Protocol
 
-from etcdkit.storage.backend.reader import Item
+from etcdkit.storage.backend.defragment_job import DefragmentJob
+from etcdkit.storage.backend.hashing import HashJob
+from etcdkit.storage.backend.reader import BackendReader, Item
+from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.schema.buckets import Bucket
 
 
@@ -52,3 +56,76 @@ class BucketStore(Protocol):
 
     @property
     def term(self) -> int: ...
+
+
+class Export(Protocol):
+    """The methods are those of `ExportJob`; see there."""
+
+    @property
+    def size(self) -> int: ...
+
+    def poll(self) -> bool: ...
+
+    def poll_end(self) -> bool: ...
+
+    def cancel(self) -> None: ...
+
+
+class Install(Protocol):
+    """The methods are those of `InstallJob`; see there."""
+
+    def is_built(self) -> bool: ...
+
+    def switch(self) -> None: ...
+
+    def poll(self) -> bool: ...
+
+    def cancel(self) -> None: ...
+
+
+class ServerBackend(BucketStore, Protocol):
+    """Commits, sizes and background jobs. The methods are those of `Backend`; see there."""
+
+    is_wal_unsynced: bool
+
+    @property
+    def committed_index(self) -> int: ...
+
+    @property
+    def is_map_waiting(self) -> bool: ...
+
+    def poll(self, now: float, /) -> None: ...
+
+    def has_work(self) -> bool: ...
+
+    def commit_soon(self) -> None: ...
+
+    def is_congested(self) -> bool: ...
+
+    def is_disk_busy(self) -> bool: ...
+
+    def take_commit_durations(self) -> list[float]: ...
+
+    def fail(self, error: BaseException, /) -> None: ...
+
+    def close(self) -> None: ...
+
+    def size_bytes(self) -> int: ...
+
+    def size_in_use_bytes(self) -> int: ...
+
+    def overhead_bytes(self) -> int: ...
+
+    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> Export: ...
+
+    def start_install(
+        self,
+        path: Path,
+        build: Callable[[StoreFolder, Path], Path],
+        read: Callable[[BackendReader], Any],
+        on_replaced: Callable[[Any], None],
+    ) -> Install: ...
+
+    def start_defragment(self) -> DefragmentJob: ...
+
+    def start_hash(self) -> HashJob: ...

@@ -51,7 +51,7 @@ def test_without_a_leader_only_the_serializable_list_is_answered(tmp_path: Path)
             await api.ask(api.cluster.member_list, MemberListRequest(), MemberListResponse)
             waiting = UnaryCall(MemberListRequest(linearizable=True).SerializeToString())
             api.cluster.member_list(waiting)
-            await until(lambda: bool(api.server.service._own_waiters))
+            await until(lambda: bool(api.server.service._responses._own_waiters))
             assert not waiting.is_answered
             api.server.service.stop()
             await until(lambda: waiting.is_answered)

@@ -63,7 +63,7 @@ def test_merged_it_is_the_answer_of_a_range(tmp_path: Path) -> None:
                 await until(lambda call=call: call.status is not None)  # type: ignore[misc]
 
                 assert call.status == (0, "")
-                whole = pb.RangeResponse.FromString(server.service.range_now(request).body)
+                whole = pb.RangeResponse.FromString(server.store.range(request).body)
                 whole.header.CopyFrom(parts(call.written)[-1].header)
                 merged = pb.RangeStreamResponse.FromString(b"".join(call.written)).range_response
                 assert merged == whole, request

@@ -5,13 +5,16 @@ from __future__ import annotations
 import contextlib
 import itertools
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest, RangeRequest, RequestOp, TxnRequest
+from etcdkit.raft.constants import MSG_APP
+from etcdkit.server.consensus.inline_sync import InlineSync
 from etcdkit.server.consensus.loop import CONGESTION_POLL_SECONDS, RaftLoop
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.txn_plan import read_request
@@ -60,7 +63,7 @@ def test_a_failure_before_the_start_is_raised_by_the_start(tmp_path: Path) -> No
         async with open_member(tmp_path, is_started=False) as member:
             member.raft_loop.fail(StorageError("broken"))
             with pytest.raises(StorageError, match="broken"):
-                member.raft_loop.start(member.service, member)
+                member.raft_loop.start(member.service, member.reads, member)
 
     run(scenario())
 
@@ -264,7 +267,7 @@ def test_slow_entries_are_logged_with_their_result(tmp_path: Path) -> None:
                 apply_times=times,
             )
             recorder = LoopRecorder(member)
-            raft_loop.start(recorder, recorder)
+            raft_loop.start(recorder, recorder, recorder)
             raft_loop.campaign_when_applied()
             await until(lambda: member.raft.is_leader and raft_loop.is_quiet)
             times.noted.clear()
@@ -300,7 +303,7 @@ def test_the_parts_of_a_long_turn_are_reported(tmp_path: Path) -> None:
                 stopwatch=stopwatch,
             )
             recorder = Slow(member)
-            raft_loop.start(recorder, recorder)
+            raft_loop.start(recorder, recorder, recorder)
             await until(lambda: bool(recorder.pauses))
 
             assert recorder.pauses[:4] == ["sync of the log", "apply", "answers and events", "commit to the store"]
@@ -436,5 +439,29 @@ def test_large_proposals_are_spread_over_turns(tmp_path: Path, size: int, ends: 
 
             assert {index - applied for index in recorder.turns[turns:]} - {0} == ends
             assert [result.revision for result in recorder.values if isinstance(result, Answer)] == list(range(2, 12))
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(
+    "leave",
+    [
+        lambda raft_loop: raft_loop._respond([]),
+        lambda raft_loop: raft_loop._synced_listener(),
+        lambda raft_loop: (raft_loop._outbox.add([Message(MSG_APP, to=2)]), raft_loop._send()),
+    ],
+    ids=["a result", "the state", "a message"],
+)
+def test_the_member_stops_if_anything_would_leave_before_the_sync(tmp_path: Path, leave: Any) -> None:
+    async def scenario() -> None:
+        async with open_recorded(tmp_path) as (member, recorder):
+            await member.elect()
+            await until(lambda: member.raft_loop.is_quiet and member.disk.is_idle)
+            member.raft_loop._writes._sync_here = InlineSync()  # however slow the disk was
+            member.raft_loop._applier = SimpleNamespace(apply_entry=lambda entry: leave(member.raft_loop))
+            propose(member, 1)
+            await until(lambda: bool(recorder.failures))
+
+            assert "would leave before the sync" in str(recorder.failures[0]) and recorder.values == []
 
     run(scenario())

@@ -53,8 +53,12 @@ class Clients:
 
     def range(self, request: RangeRequest) -> int:
         call_id = self.call_id()
-        self.service.submit_range(call_id, request)
+        self.member.reads.submit_range(call_id, request)
         return call_id
+
+    def expire(self, now: float) -> None:
+        self.service.expire(now)
+        self.member.reads.expire(now)
 
     async def answer(self, call_id: int) -> Result:
         """Wait for the answer. Fail if there is more than one."""

@@ -18,7 +18,8 @@ from etcdkit.base.errors import (
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import CompactionRequest, LeaseRevokeRequest, PutRequest, RangeRequest
 from etcdkit.server.requests.quota import NEAR_BYTES
-from etcdkit.server.requests.service import ANSWERED_BYTES_MAX, UNAPPLIED_ENTRIES_MAX
+from etcdkit.server.requests.reads import ANSWERED_BYTES_MAX
+from etcdkit.server.requests.service import UNAPPLIED_ENTRIES_MAX
 from etcdkit.state.alarm import NOSPACE
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request import proposal as kinds
@@ -317,7 +318,7 @@ def test_compaction_is_a_request_like_others(tmp_path: Path) -> None:
             with pytest.raises(Compacted):
                 await clients.service.call(kinds.COMPACTION, CompactionRequest(revision=3))
             with pytest.raises(Compacted):
-                clients.service.range_now(RangeRequest(key=b"a", revision=2))
+                clients.member.store.range(RangeRequest(key=b"a", revision=2))
 
     run(scenario())
 

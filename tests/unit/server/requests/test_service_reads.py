@@ -19,7 +19,7 @@ from etcdkit.base.errors import (
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.server.requests.read_index import Read
-from etcdkit.server.requests.service import NO_CALL
+from etcdkit.server.requests.responses import NO_CALL
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.reads import LARGE_RANGE_KEYS
 from etcdkit.state.mvcc.txn_plan import read_all
@@ -87,13 +87,13 @@ def test_every_round_has_a_context_of_its_own(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_clients(tmp_path) as clients:
             seen: list[bytes] = []
-            close = clients.service.close_read_round
+            close = clients.member.reads.close_read_round
             for _ in range(5):
-                clients.service._reads.add(Read(NO_CALL, kinds.RANGE, RangeRequest(key=b"a")))
+                clients.member.reads._queue.add(Read(NO_CALL, kinds.RANGE, RangeRequest(key=b"a")))
                 context = close()
                 assert context is not None
                 seen.append(context)
-                clients.service.on_reads_confirmed(context, 0)
+                clients.member.reads.on_reads_confirmed(context, 0)
             assert close() is None
 
             assert len(set(seen)) == 5
@@ -121,7 +121,7 @@ def test_a_readonly_transaction_never_enters_the_log(tmp_path: Path, serializabl
             operation = rpc_pb2.RequestOp(request_range=RangeRequest(key=b"a"))
             plan = read_all(rpc_pb2.TxnRequest(success=[operation]))
             call_id = clients.call_id()
-            clients.service.submit_readonly_txn(call_id, plan, serializable=serializable)
+            clients.member.reads.submit_readonly_txn(call_id, plan, serializable=serializable)
             result = await clients.answer(call_id)
 
             assert isinstance(result, Answer)
@@ -159,8 +159,8 @@ def test_a_transaction_with_large_reads_is_run_in_slices(tmp_path: Path) -> None
             plan = read_all(rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=EVERYTHING)] * 2))
             at_once = apply_txn(clients.member.store, plan)
             large, small = clients.call_id(), clients.call_id()
-            clients.service.submit_readonly_txn(large, plan, serializable=False)
-            clients.service.submit_range(small, RangeRequest(key=b"000001"))
+            clients.member.reads.submit_readonly_txn(large, plan, serializable=False)
+            clients.member.reads.submit_range(small, RangeRequest(key=b"000001"))
             sliced = await clients.answer(large)
 
             assert isinstance(sliced, Answer)

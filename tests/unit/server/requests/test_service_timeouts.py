@@ -21,13 +21,13 @@ def test_a_request_that_is_not_applied_in_time_gets_one_error(tmp_path: Path) ->
         async with open_clients(tmp_path, elect=False) as clients:
             put, read = clients.put(b"a"), clients.range(RangeRequest(key=b"a"))
             now = clients.member.loop.time()
-            clients.service.expire(now)  # remembers the waiting requests
-            clients.service.expire(now + 6.9)
+            clients.expire(now)  # remembers the waiting requests
+            clients.expire(now + 6.9)
             assert clients.answers == {}
-            clients.service.expire(now + 7.0)
+            clients.expire(now + 7.0)
             assert error_of(await clients.answer(put)) is NeverProposed
             assert error_of(await clients.answer(read)) is Timeout
-            assert (clients.service.proposals_failed, clients.service.read_indexes_failed) == (1, 1)
+            assert (clients.service.proposals_failed, clients.member.reads.read_indexes_failed) == (1, 1)
             await clients.member.elect()
             await clients.member.wait_quiet()
 
@@ -42,12 +42,12 @@ def test_a_later_request_has_its_own_time(tmp_path: Path) -> None:
         async with open_clients(tmp_path, elect=False) as clients:
             now = clients.member.loop.time()
             first = clients.put(b"a")
-            clients.service.expire(now)
+            clients.expire(now)
             second = clients.put(b"b")
-            clients.service.expire(now + 5.0)
-            clients.service.expire(now + 7.0)
+            clients.expire(now + 5.0)
+            clients.expire(now + 7.0)
             assert first in clients.answers and second not in clients.answers
-            clients.service.expire(now + 12.0)
+            clients.expire(now + 12.0)
 
             assert error_of(await clients.answer(second)) is NeverProposed
 
@@ -68,10 +68,10 @@ def test_the_time_of_a_request_is_known_as_an_interval(tmp_path: Path, monkeypat
     async def scenario() -> None:
         async with open_clients(tmp_path, elect=False) as clients:
             now = clients.member.loop.time()
-            clients.service.expire(now)
+            clients.expire(now)
             clients.put(b"a")
-            clients.service.expire(now + 0.5)
-            clients.service.expire(now + 7.5)
+            clients.expire(now + 0.5)
+            clients.expire(now + 7.5)
 
             assert intervals == [(now, now + 0.5)]
 
@@ -83,11 +83,11 @@ def test_a_read_without_a_confirmed_round_times_out(tmp_path: Path) -> None:
         async with open_clients(tmp_path) as clients:
             clients.member.raft_loop.has_failed = True  # no turn follows: nothing will be confirmed
             call_id = clients.range(RangeRequest(key=b"a"))
-            assert clients.service.close_read_round() is not None
+            assert clients.member.reads.close_read_round() is not None
             now = clients.member.loop.time()
-            clients.service.expire(now + 6.0)
+            clients.expire(now + 6.0)
             assert call_id not in clients.answers
-            clients.service.expire(now + 8.0)
+            clients.expire(now + 8.0)
 
             assert error_of(await clients.answer(call_id)) is Timeout
 
@@ -102,7 +102,7 @@ def test_a_read_without_a_leader_times_out(tmp_path: Path) -> None:
             call_id = clients.range(RangeRequest(key=b"a"))
             now = clients.member.loop.time()
             for second in range(20):
-                clients.service.expire(now + second)
+                clients.expire(now + second)
 
             assert error_of(await clients.answer(call_id)) is Timeout
 

@@ -11,7 +11,7 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.server.consensus.effects import Write
-from etcdkit.server.requests.service import Service
+from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal import valid_snapshot_entries
@@ -30,8 +30,8 @@ from tests.unit.server.snapshot.leader_snapshot import (
 STEPS = ["begun", "saved", "persisted", "persisted", "persisted", "released", "restored"]
 
 
-def read(service: Service, key: bytes) -> list[bytes]:
-    answer = service.range_now(RangeRequest(key=key))
+def read(store: Store, key: bytes) -> list[bytes]:
+    answer = store.range(RangeRequest(key=key))
     return [kv.value for kv in RangeResponse.FromString(answer.body).kvs]
 
 
@@ -95,7 +95,7 @@ def test_a_crash_between_any_two_steps_leaves_a_member_that_starts(tmp_path: Pat
         async with open_member(directory) as member:
             # What the log notes as committed is applied at once, without a leader.
             await until(lambda: member.raft.applied_index == member.raft.committed_index)
-            values = read(member.service, b"of the leader")
+            values = read(member.store, b"of the leader")
             assert member.state.lessor.keys_of(LEASE_ID) == ([b"of the leader"] if values else [])
             assert member.store.current_revision >= (leader.revision if values else 1)
             return member.recovered.snapshot.index, member.raft.last_index, values
@@ -157,16 +157,15 @@ def test_the_snapshot_replaces_the_whole_state(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_follower(tmp_path) as (follower, leader):
             member = follower.member
-            service = member.service
             own_id = member.member_id
             member.state.lessor.grant(5, 600)
             member.state.alarms.activate(own_id, 2)
             member.backend.put(buckets.AUTH, b"buffered", b"x")
-            assert read(service, b"k0") == [b"v"]
+            assert read(member.store, b"k0") == [b"v"]
             await follower.receive(leader)
             await follower.wait_installed(leader)
 
-            assert (read(service, b"k0"), read(service, b"of the leader")) == ([], [b"19"])
+            assert (read(member.store, b"k0"), read(member.store, b"of the leader")) == ([], [b"19"])
             assert member.store.current_revision == leader.revision
             assert member.backend.get(buckets.AUTH, b"buffered") is None
             assert member.state.lessor.keys_of(LEASE_ID) == [b"of the leader"]
@@ -186,19 +185,19 @@ def test_later_entries_are_applied_and_survive_a_restart(tmp_path: Path) -> None
             member = follower.member
             await follower.receive(leader)
             await follower.wait_installed(leader)
-            assert read(member.service, DOOMED_KEY) == [b""]
+            assert read(member.store, DOOMED_KEY) == [b""]
             follower.append(leader, [later_entry(member, leader.snapshot.index + n) for n in (1, 2)])
             await until(lambda: member.raft.applied_index == leader.snapshot.index + 2)
             await member.wait_quiet()
             assert follower.acknowledged() == leader.snapshot.index + 2
-            assert read(member.service, DOOMED_KEY) == []
+            assert read(member.store, DOOMED_KEY) == []
             return leader
 
     async def second(leader: LeaderSnapshot) -> None:
         async with open_member(tmp_path / "live") as member:
             assert member.raft.last_index == leader.snapshot.index + 2
             await until(lambda: member.raft.applied_index == member.raft.committed_index)
-            assert (read(member.service, b"of the leader"), read(member.service, DOOMED_KEY)) == ([b"19"], [])
+            assert (read(member.store, b"of the leader"), read(member.store, DOOMED_KEY)) == ([b"19"], [])
 
     leader = run(first())
     run(second(leader))
@@ -218,7 +217,7 @@ def test_a_damaged_file_stops_the_member_and_keeps_its_data(tmp_path: Path) -> N
     async def restart() -> None:
         async with open_member(tmp_path / "live") as member:
             await member.elect()
-            assert member.raft.is_leader and read(member.service, b"k1") == [b"v"]
+            assert member.raft.is_leader and read(member.store, b"k1") == [b"v"]
 
     run(scenario())
     run(restart())

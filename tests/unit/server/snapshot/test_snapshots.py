@@ -82,9 +82,9 @@ def test_watches_and_reads_continue_after_a_snapshot_of_the_leader(tmp_path: Pat
             call.take()
             leader = await receive_snapshot(server, tmp_path / "leader")
 
-            answer = server.service.range_now(RangeRequest(key=b"of the leader"))
+            answer = server.store.range(RangeRequest(key=b"of the leader"))
             assert [kv.value for kv in RangeResponse.FromString(answer.body).kvs] == [b"19"]
-            assert RangeResponse.FromString(server.service.range_now(RangeRequest(key=b"mine")).body).count == 0
+            assert RangeResponse.FromString(server.store.range(RangeRequest(key=b"mine")).body).count == 0
             assert server.peers.network.peer_ids() == [leader.leader_id]
             assert server.snapshots.installing == 0
 

@@ -103,9 +103,9 @@ def test_a_failed_compaction_is_proposed_again(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_fixture(tmp_path) as fixture:
             await fixture.put(9)
-            fixture.service._is_stopped = True
+            fixture.service._responses.is_stopped = True
             assert await fixture.tick(INTERVAL) == -1
-            fixture.service._is_stopped = False
+            fixture.service._responses.is_stopped = False
             assert await fixture.tick(2 * INTERVAL) == 7
 
     run(scenario())

@@ -1,0 +1,238 @@
+"""Reads: answers ranges and read-only transactions from the applied state. They never enter the log.
+
+    linearizable -> ReadIndex round (read_index.py) -.
+    serializable ------------------------------------+-> permissions -> store -> response, or slices (sliced_reads.py)
+
+Upstream: EtcdServer.Range, linearizableReadLoop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from etcdkit.base.errors import AuthOldRevision, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
+from etcdkit.base.ids import RequestIdGenerator
+from etcdkit.base.isolation import report_failure
+from etcdkit.pb import rpc_pb2
+from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.requests.read_index import Read, ReadQueue
+from etcdkit.server.requests.responses import Responses
+from etcdkit.server.requests.sliced_reads import SlicedReads, Steps
+from etcdkit.server.requests.slow_reads import SlowReads
+from etcdkit.state.apply.applier import Result
+from etcdkit.state.auth.checks import Permissions
+from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.mvcc.range_query import SLICE_BYTES
+from etcdkit.state.mvcc.store import Store
+from etcdkit.state.mvcc.txn_plan import TxnPlan
+from etcdkit.state.request import proposal as kinds
+from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
+
+# Upstream's readIndexRetryTime: a ReadIndex round without a response is started again after this time.
+READ_RETRY_SECONDS: Final = 0.5
+# The kind of a read that returns no keys: it waits until all entries committed before it are applied.
+READ_INDEX: Final = 0
+# If the answers to reads become larger than this in one turn, the other reads wait for the next turn.
+ANSWERED_BYTES_MAX: Final = 1 << 20
+
+
+class Reads:
+    """The waiting reads of one member. Implements `server.consensus.interfaces.ReadRounds`."""
+
+    def __init__(
+        self,
+        responses: Responses,
+        *,
+        loop: asyncio.AbstractEventLoop,
+        raft_loop: RaftLoop,
+        store: Store,
+        request_ids: RequestIdGenerator,
+        timeout_seconds: float,
+        permissions: Permissions,
+        stopwatch: Callable[[], float],
+        slow_reads: SlowReads,
+    ) -> None:
+        self._responses = responses
+        self._loop = loop
+        self._raft_loop = raft_loop
+        self._store = store
+        self._ids = request_ids
+        self._timeout_seconds = timeout_seconds
+        self._permissions = permissions
+        self._stopwatch = stopwatch
+        self._slow = slow_reads
+        self._queue = ReadQueue()
+        self._unserved: list[Read] = []  # reads to answer in the next turn
+        self._sliced = SlicedReads(
+            lambda step: loop.call_soon(raft_loop.guard, step),
+            lambda call_id, result: responses.deliver([(call_id, result)]),
+            lambda call_id: responses.is_wanted(call_id),
+            lambda call_id: responses.is_deferred(call_id),
+        )
+        self.read_indexes_failed = 0
+
+    @property
+    def slow_read_indexes(self) -> int:
+        return self._queue.late_answers
+
+    # -- requests
+
+    def submit_range(self, call_id: int, request: rpc_pb2.RangeRequest, auth_info: AuthInfo | None = None) -> None:
+        """Read keys; linearizable unless the request says serializable."""
+        self._submit(Read(call_id, kinds.RANGE, request, auth_info), request.serializable)
+
+    def submit_readonly_txn(
+        self, call_id: int, plan: TxnPlan, *, serializable: bool, auth_info: AuthInfo | None = None
+    ) -> None:
+        """Run a transaction that writes nothing."""
+        self._submit(Read(call_id, kinds.TXN, plan, auth_info), serializable)
+
+    async def wait_linearizable(self) -> Answer:
+        """Wait until everything committed before this call is applied here. Raise EtcdError."""
+        call_id, future = self._responses.own_future()
+        self._submit(Read(call_id, READ_INDEX, None, None), False)
+        return await future
+
+    def _submit(self, read: Read, serializable: bool) -> None:
+        if self._responses.is_stopped:  # serializable ones too: after a failure, memory may be ahead of the disk
+            self._responses.deliver([(read.call_id, Stopped())])
+        elif serializable:
+            self._serve([read])
+        elif self._queue.add(read):
+            self._raft_loop.schedule()
+
+    # -- called by the raft loop and the server
+
+    def close_read_round(self) -> bytes | None:
+        if not self._queue.wants_round:
+            return None
+        context, now = self._ids.next_id().to_bytes(8, "big"), self._loop.time()
+        self._queue.start_round(context, now, now + self._timeout_seconds)
+        return context
+
+    def on_reads_confirmed(self, context: bytes, index: int) -> None:
+        self._queue.confirm(context, index)
+        if self._queue.wants_round:
+            self._raft_loop.schedule()
+
+    def serve_ready(self, applied_index: int) -> None:
+        """Answer the linearizable reads that need no entry after `applied_index`. Their time is measured together."""
+        reads = self._queue.take_ready(applied_index)
+        if not reads:
+            return
+        self._responses.cork()
+        waited = self._loop.time() - self._queue.ready_since
+        began = self._stopwatch()
+        results = self._serve(reads)
+        seconds = waited + self._stopwatch() - began
+        if seconds > self._slow.slow_seconds:
+            self._slow.tell(reads, dict(results), seconds)
+
+    def on_leader_change(self, leader_id: int) -> None:
+        if leader_id:  # requests to the old leader are lost: ask the new one
+            self._queue.give_up_unanswered(self._loop.time())
+
+    def expire(self, now: float) -> None:
+        """Start lost rounds again, and fail the reads that have timed out. Called a few times a second."""
+        self._queue.give_up_unanswered(now - READ_RETRY_SECONDS)
+        if self._queue.wants_round:
+            self._raft_loop.schedule()
+        reads = self._queue.take_expired(now, self._timeout_seconds)
+        if reads:
+            self.read_indexes_failed += 1
+            self._responses.deliver([(read.call_id, Timeout()) for read in reads])
+
+    def stop(self) -> None:
+        """Answer all waiting reads with `server stopped`."""
+        waiting = [read.call_id for read in self._queue.take_all()]
+        waiting += self._sliced.take_all() + [read.call_id for read in self._unserved]
+        self._unserved = []
+        self._responses.deliver([(call_id, Stopped()) for call_id in waiting])
+
+    # -- serving
+
+    def _serve(self, reads: list[Read]) -> list[tuple[int, Result]]:
+        """Answer reads from the applied state, and return the results. Large reads continue in slices.
+
+        If the responses of a turn become too large, the other reads wait for the next turn. So they do not delay other
+        requests, and a client that does not read its responses gets no further ones.
+        """
+        results: list[tuple[int, Result]] = []
+        size = 0
+        for at, read in enumerate(reads):
+            if self._responses.is_deferred(read.call_id):
+                continue
+            result = self._read(read)
+            if result is None:
+                size += SLICE_BYTES  # at most this much was read before the read was found to be large
+            else:
+                results.append((read.call_id, result))
+                if not isinstance(result, EtcdError):
+                    size += result.size
+            if size > ANSWERED_BYTES_MAX:
+                self._serve_later(reads[at + 1 :])
+                break
+        self._responses.deliver(results)
+        return results
+
+    def _serve_later(self, reads: list[Read]) -> None:
+        if reads and not self._unserved:
+            self._loop.call_soon(self._raft_loop.guard, self._serve_rest)
+        self._unserved += reads
+
+    def _serve_rest(self) -> None:
+        reads, self._unserved = self._unserved, []
+        self._serve(reads)
+
+    def _read(self, read: Read) -> Result | None:
+        """Return the result of a read; None if it continues in slices."""
+        store, request = self._store, read.request
+        try:
+            if read.kind == READ_INDEX:
+                return Answer(store.current_revision, b"")
+            if self._permissions.auth.is_enabled:
+                self._check_permissions(read)
+            if read.kind == kinds.TXN:
+                answer = store.apply_small_txn(request)
+            elif not request.range_end:
+                return store.range(request)
+            else:
+                answer = None if store.is_large(request) else store.range_if_small(request)
+            if answer is None:
+                steps = store.range_steps(request) if read.kind == kinds.RANGE else store.txn_steps(request)
+                self._sliced.start(read.call_id, self._finish_large(steps, read))
+            return answer
+        except Exception as error:
+            return _to_refusal(error)
+
+    def _check_permissions(self, read: Read) -> None:
+        auth_info = NO_AUTH_INFO if read.auth_info is None else read.auth_info
+        if not auth_info.is_valid:
+            raise InvalidAuthToken
+        self._permissions.check_request(read.kind, read.request, auth_info)
+
+    def _finish_large(self, steps: Steps, read: Read) -> Steps:
+        """Run a large read, and log it if all its slices together took too long."""
+        began, auth_info = self._loop.time(), read.auth_info
+        try:
+            result: Result = yield from steps
+            if auth_info is not None and auth_info.revision and auth_info.revision != self._permissions.auth.revision:
+                result = AuthOldRevision()  # its permissions may have changed meanwhile
+        except Exception as error:
+            result = _to_refusal(error)
+        seconds = self._loop.time() - began
+        if seconds > self._slow.slow_seconds:
+            self._slow.tell_one(read, result, seconds)
+        if isinstance(result, EtcdError):
+            raise result
+        return result
+
+
+def _to_refusal(error: Exception) -> EtcdError:
+    """Return the client's error. A read that failed because of a bug changed nothing, so the member continues."""
+    if isinstance(error, EtcdError):
+        return error
+    report_failure("a read", error)
+    return unexpected(error)

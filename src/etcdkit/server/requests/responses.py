@@ -1,0 +1,70 @@
+"""Responses: returns each result to its caller, by the call id of its request.
+
+The API chooses a positive call id, and it comes back once, with the result. The results of one turn are sent together.
+They contain no transport objects, so the API could run in another process. Negative call ids belong to the member's
+own calls, which wait in a future or a callback.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.server.requests.listener import ApiListener
+from etcdkit.state.apply.applier import Result
+from etcdkit.state.mvcc.answer import Answer
+
+# The call id of the server's own proposals that need no answer (lease checkpoints, CORRUPT alarms).
+NO_CALL: Final = 0
+
+
+class Responses:
+    """The callers of one member, for its proposals and its reads."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._own_waiters: dict[int, Callable[[Result], None]] = {}
+        self._next_own_call_id = -1
+        self.is_stopped = False  # new requests are refused
+        self.connect(ApiListener())
+
+    def connect(self, listener: ApiListener) -> None:
+        """Set the API that gets the results."""
+        self._deliver, self.cork = listener.deliver, listener.cork
+        self.is_wanted, self.is_deferred = listener.is_wanted, listener.is_deferred
+
+    def own_call_id(self, on_result: Callable[[Result], None]) -> int:
+        call_id = self._next_own_call_id
+        self._next_own_call_id -= 1
+        self._own_waiters[call_id] = on_result
+        return call_id
+
+    def own_future(self) -> tuple[int, asyncio.Future[Answer]]:
+        future: asyncio.Future[Answer] = self._loop.create_future()
+        return self.own_call_id(partial(settle, future)), future
+
+    def deliver(self, results: list[tuple[int, Result]]) -> None:
+        if self._own_waiters:
+            results = [result for result in results if result[0] > 0 or not self._resolve(*result)]
+        if results:
+            self._deliver(results)
+
+    def _resolve(self, call_id: int, result: Result) -> bool:
+        """Deliver a result for which the member itself waits; return False if it is for a client."""
+        on_result = self._own_waiters.pop(call_id, None)
+        if on_result is not None:
+            on_result(result)
+        return call_id <= NO_CALL
+
+
+def settle(future: asyncio.Future[Answer], result: Result) -> None:
+    """Complete `future` with a result or an error, unless it is done."""
+    if future.done():
+        return
+    if isinstance(result, EtcdError):
+        future.set_exception(result)
+    else:
+        future.set_result(result)
