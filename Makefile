@@ -66,6 +66,7 @@ check: dev            ## style, types, import floors, generated code
 
 bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
 	@tools/clients.sh quick >/dev/null
+	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
 	.venv/bin/python -m benchmarks $(ARGS)
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk

@@ -2,6 +2,7 @@
 
     __main__ > runner (rounds: A B A B ...) > scenario.measure(workbench, contender) > Sample > report
 
+    real        the load of real clusters: quiet TLS connections, a slow pace, large values
     requests    h2load, or our own client if each request needs another key
     secured     over TLS, and with a user's token
     cluster     three members, load to the leader

@@ -14,7 +14,7 @@ from typing import Final
 from benchmarks import catalogue, pictures, report
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
-from benchmarks.member import DEBIAN_ETCD, REPOSITORY, choose_contenders
+from benchmarks.member import DEBIAN_ETCD, OUR_FLAGS_VARIABLE, REPOSITORY, choose_contenders
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import Workbench
@@ -22,7 +22,6 @@ from benchmarks.scenario import Workbench
 ROUNDS_DEFAULT: Final = 5
 DOCUMENT: Final = REPOSITORY / "docs/benchmarks.md"
 CHARTS: Final = REPOSITORY / "docs/benchmarks"
-LARGE: Final = "large"
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
 # The shell's exit code for a program that SIGINT ended.
@@ -36,10 +35,12 @@ def main(arguments: list[str]) -> int:
         os.environ["ETCDKIT_REFERENCE_BIN"] = str(Path(options.reference).resolve().parent)
     elif not DEBIAN_ETCD.exists():
         print("Debian's etcd 3.4.23 is left out: tools/clients.sh unpacks it", file=sys.stderr)
+    os.environ[OUR_FLAGS_VARIABLE] = options.our_flags
+    names = [name for name in options.only.split(",") if name]
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:
-        scenarios = catalogue.select([name for name in options.only.split(",") if name])
-        check_can_write(options)
+        scenarios = catalogue.select(names)
+        check_can_write(options, names)
         check_programs()
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)
@@ -47,7 +48,8 @@ def main(arguments: list[str]) -> int:
     try:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=options.dir) as name:
             bench = Workbench(Path(name), quick=options.quick)
-            about = describe_machine(bench.folder)
+            has_v2 = any(scenario in catalogue.V2 for scenario in scenarios)
+            about = describe_machine(bench.folder, has_v2=has_v2)
             print("\n".join(about), flush=True)
             try:
                 run = run_all(bench, scenarios, 1 if options.quick else options.rounds)
@@ -58,7 +60,8 @@ def main(arguments: list[str]) -> int:
         return EXIT_INTERRUPTED
     show(run)
     if options.write:
-        report.write_document(DOCUMENT, report.document(run, about, is_large=options.only == LARGE))
+        for part in report.documents(run, about, names):
+            report.write_document(DOCUMENT, part)
         CHARTS.mkdir(exist_ok=True)
         for name, chart in pictures.draw(run).items():
             (CHARTS / name).write_text(chart)
@@ -71,7 +74,12 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument("--write", action="store_true", help="put table and charts into docs/benchmarks.md")
-    parser.add_argument("--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.5.1 and 3.4.23")
+    parser.add_argument(
+        "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"
+    )
+    parser.add_argument(
+        "--our-flags", default="", metavar="FLAGS", help="more flags for our members; {folder} is a member's folder"
+    )
     parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")
     return parser.parse_args(arguments)
 
@@ -83,10 +91,13 @@ def positive(text: str) -> int:
     return value
 
 
-def check_can_write(options: argparse.Namespace) -> None:
-    """Raise ValueError if only a part is measured: the document must contain one complete run."""
-    if options.write and (options.only not in ("", LARGE) or options.quick):
-        raise ValueError("--write wants all rows at full size: without --quick, and alone or with `--only large`")
+def check_can_write(options: argparse.Namespace, names: list[str]) -> None:
+    """Raise ValueError if only a part is measured: each table of the document must be one complete run."""
+    if options.write and (options.quick or options.our_flags or not set(names) <= set(report.GROUPS)):
+        raise ValueError(
+            "--write wants all rows at full size and with default flags: without --quick and --our-flags, "
+            f"and alone or with `--only` of these groups: {', '.join(report.GROUPS)}"
+        )
 
 
 def check_programs() -> None:

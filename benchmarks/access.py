@@ -8,11 +8,12 @@ Access(token=...)         every call contains the token
 from __future__ import annotations
 
 import ssl
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from etcdkit.client.tls import default_context
+from etcdkit.client.tls import default_context, load_certificate
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.client_call import Metadata
 
@@ -24,14 +25,22 @@ class Access:
     flags: tuple[str, ...] = ()
     # The CA of the server's certificate; None: no TLS.
     authority: Path | None = None
+    # The client's certificate and its key, if the member asks for one.
+    identity: tuple[Path, ...] = ()
+    peer_scheme: str = "http"
     token: bytes = b""
 
     @property
     def scheme(self) -> str:
         return "http" if self.authority is None else "https"
 
+    @property
+    def tls_files(self) -> list[str]:
+        """The files for `client_context`, in a form that can be passed to a load client."""
+        return [] if self.authority is None else [str(path) for path in (self.authority, *self.identity)]
+
     def ssl_context(self) -> ssl.SSLContext | None:
-        return None if self.authority is None else default_context(str(self.authority))
+        return client_context(self.tls_files)
 
     def channel(self, address: str) -> BlockingChannel:
         """Return a channel whose calls have access."""
@@ -42,6 +51,17 @@ class Access:
 
 
 OPEN: Final = Access()
+
+
+def client_context(tls_files: Sequence[str]) -> ssl.SSLContext | None:
+    """Return the context for a CA, which a certificate and its key may follow; None without files."""
+    if not tls_files:
+        return None
+    authority, *identity = tls_files
+    context = default_context(authority)
+    if identity:
+        load_certificate(context, *identity)
+    return context
 
 
 class _Channel(BlockingChannel):

@@ -12,6 +12,7 @@ from benchmarks.cluster import OnCluster
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
+from benchmarks.real import LargeValues, LeaderMemory, Paced, WatchDelay
 from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape
 from benchmarks.scenario import Row, Scenario
 from benchmarks.secured import OverTls, WithTokens
@@ -205,7 +206,22 @@ MANY_KEYS: Final = ManyKeys(
     keys=1_000_000,
 )
 
+# `--only real`: three rounds take about five minutes.
+REAL: Final[tuple[Scenario, ...]] = (
+    Paced(),
+    LeaderMemory(),
+    LargeValues(kilobytes=5, keys=3_000, requests=15_000),
+    LargeValues(kilobytes=16, keys=2_000, requests=8_000),
+    LargeValues(kilobytes=500, keys=50, requests=500),
+    WatchDelay(has_tls=False),
+    WatchDelay(has_tls=True),
+)
+
+# `--only busy`: the rows with small values that the README and the table of cores quote.
+BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "memory-keys")
+
 SCENARIOS: Final[tuple[Scenario, ...]] = (
+    *REAL,
     *PUTS,
     *DISTINCT_PUTS,
     *READS,
@@ -249,4 +265,6 @@ def select(names: list[str]) -> list[Scenario]:
 
 
 def matches(row: Row, name: str) -> bool:
+    if name == "busy":
+        return row.name in BUSY_NAMES
     return row.name == name or row.name.startswith(name + "-")

@@ -53,7 +53,7 @@ class Lines:
     theirs: Sequence[tuple[float, float]]
 
 
-def bar_chart(title: str, unit: str, bars: Sequence[Bars]) -> str:
+def bar_chart(title: str, unit: str, bars: Sequence[Bars], *, digits: int = 0) -> str:
     """Return horizontal bars, each with its number."""
     top = max(max(bar.ours, bar.theirs) for bar in bars)
     scale = (WIDTH - LEFT - 80) / top
@@ -64,7 +64,7 @@ def bar_chart(title: str, unit: str, bars: Sequence[Bars]) -> str:
         for row, (kind, value) in enumerate((("a", bar.ours), ("b", bar.theirs))):
             bar_y, width = y + row * (BAR + 2), value * scale
             parts.append(f'<rect class="{kind}" x="{LEFT}" y="{bar_y}" width="{width:.1f}" height="{BAR}"/>')
-            parts.append(_text(LEFT + width + 6, bar_y + 12, f"{value:,.0f}", kind="quiet"))
+            parts.append(_text(LEFT + width + 6, bar_y + 12, f"{value:,.{digits}f}", kind="quiet"))
     return _svg(parts, 62 + len(bars) * GROUP)
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
-from benchmarks.access import Access
+from benchmarks.access import OPEN, Access
 from benchmarks.member import Contender, Member, member_command, wait_until_healthy
 from benchmarks.process import BenchError, end_process, start_process
 from benchmarks.requests import H2loadReads, H2loadWrites
@@ -78,8 +78,8 @@ class Cluster:
 
 
 @contextmanager
-def running_cluster(contender: Contender, folder: Path) -> Iterator[Cluster]:
-    """Start three members without data, and stop them cleanly at the end."""
+def running_cluster(contender: Contender, folder: Path, access: Access = OPEN) -> Iterator[Cluster]:
+    """Start three members without data, and end them afterwards."""
     peer_ports = {name: free_port() for name in NAMES}
     with ExitStack() as running:
         started = []
@@ -88,18 +88,21 @@ def running_cluster(contender: Contender, folder: Path) -> Iterator[Cluster]:
             port = free_port()
             home = folder / name
             home.mkdir()
-            command = member_command(contender, home, name=name, port=port, peer_ports=peer_ports)
+            command = member_command(contender, home, name=name, port=port, peer_ports=peer_ports, access=access)
             log = running.enter_context((home / "log").open("ab"))
             process = start_process(command, log=log)
             running.callback(end_process, process)
             started.append((process, port, home / "log"))
         members = []
         for process, port, log_path in started:
-            wait_until_healthy(process, port, log_path)
-            members.append(Member(process, port, time.monotonic() - begin))
+            wait_until_healthy(process, port, log_path, access)
+            members.append(Member(process, port, time.monotonic() - begin, access))
         yield Cluster(members)
         for member in members:
             member.check_alive()
+        # The last members of a cluster would wait for seconds to hand the leadership over.
+        for member in members:
+            member.process.kill()
 
 
 def wait_for_leader(members: Sequence[Member]) -> Member:

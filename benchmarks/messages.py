@@ -20,6 +20,10 @@ SPREAD: Final = 0x9E3779B97F4A7C15
 RANGE_KEYS: Final = 1000
 # The range [\0, \0) contains every key.
 EVERY_KEY: Final = b"\0"
+# The prefix of the keys with large values, and the first key after them.
+OBJECTS: Final = b"/objects/"
+OBJECTS_END: Final = b"/objects0"
+REVISION_MAX: Final = (1 << 63) - 1
 
 PUT_PATH: Final = b"/etcdserverpb.KV/Put"
 RANGE_PATH: Final = b"/etcdserverpb.KV/Range"
@@ -69,6 +73,24 @@ def compare_and_put() -> bytes:
     return request.SerializeToString()
 
 
+def object_key(number: int) -> bytes:
+    return OBJECTS + b"%08d" % number
+
+
+def update(key: bytes, value: bytes) -> bytes:
+    """Return a transaction in the form of Kubernetes' updates. Its compare always holds, so it can be prepared."""
+    request = rpc_pb2.TxnRequest()
+    request.compare.add(target=rpc_pb2.Compare.MOD, result=rpc_pb2.Compare.LESS, key=key, mod_revision=REVISION_MAX)
+    request.success.add(request_put=rpc_pb2.PutRequest(key=key, value=value))
+    request.failure.add(request_range=rpc_pb2.RangeRequest(key=key))
+    return request.SerializeToString()
+
+
+def range_page(first: bytes, *, limit: int) -> bytes:
+    """Return a range of the objects from the key `first` on."""
+    return rpc_pb2.RangeRequest(key=first, range_end=OBJECTS_END, limit=limit).SerializeToString()
+
+
 def range_one(key: bytes = KEY, *, serializable: bool) -> bytes:
     return rpc_pb2.RangeRequest(key=key, serializable=serializable).SerializeToString()
 
@@ -85,6 +107,11 @@ def watch(key: bytes = KEY) -> bytes:
     request = rpc_pb2.WatchRequest()
     request.create_request.key = key
     return request.SerializeToString()
+
+
+def watch_prefix(prefix: bytes) -> bytes:
+    create = rpc_pb2.WatchCreateRequest(key=prefix, range_end=prefix[:-1] + bytes([prefix[-1] + 1]), prev_kv=True)
+    return rpc_pb2.WatchRequest(create_request=create).SerializeToString()
 
 
 def key_values(answer: bytes) -> list[kv_pb2.KeyValue]:

@@ -9,16 +9,17 @@ Rules
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Final
 
 INTERRUPTS: Final = frozenset((signal.SIGINT, signal.SIGTERM))
-TICKS_PER_SECOND: Final = os.sysconf("SC_CLK_TCK")
 # A store of a million keys is closed in a second or two. A process that takes longer than this is killed.
 STOP_SECONDS_MAX: Final = 60.0
 
@@ -47,9 +48,11 @@ def memory_of(pid: int) -> Memory:
 
 def cpu_seconds_of(pid: int) -> float:
     """Return the CPU time of all threads, user and system."""
-    # The command's name is in parentheses and may contain spaces, so fields are counted from the closing one.
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
+    # /proc counts in ticks of 10 ms, and an idle member uses less than that in a second.
+    clock = ctypes.c_int()
+    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise BenchError(f"no CPU time of process {pid}: {os.strerror(error)}")
+    return time.clock_gettime(clock.value)
 
 
 def clean_environment() -> dict[str, str]:

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import dataclasses
 from pathlib import Path
 from typing import Final
 
 from benchmarks.capacity import FACTOR_MIN
+from benchmarks.catalogue import matches
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 
 # --write replaces the text between these lines in docs/benchmarks.md, and nothing else.
 BEGIN: Final = "<!-- begin of what `make bench ARGS=--write` writes -->"
 END: Final = "<!-- end of what `make bench ARGS=--write` writes -->"
-# The same for `make bench ARGS="--only large --write"`.
-BEGIN_LARGE: Final = BEGIN.replace("ARGS=--write", 'ARGS="--only large --write"')
-END_LARGE: Final = END.replace("ARGS=--write", 'ARGS="--only large --write"')
+# The groups of rows that have a part of their own there, which `--only GROUP --write` replaces.
+GROUPS: Final = ("real", "busy", "large")
+# One member, so that all CPU time is that of one process.
+CORE_ROWS: Final = {"put-100x10": "writes", "range-linearizable": "linearizable reads"}
 # Above this value the client uses all of its core, and limits the result.
 CLIENT_BUSY_MAX: Final = 0.95
 STOLEN_MAX: Final = 0.01
@@ -141,17 +144,47 @@ def _capacity_note(run: Run, at: int) -> str:
     return f"{text}, {factor:.1f} times the faster server's{verdict}"
 
 
-def document(run: Run, about: list[str], *, is_large: bool = False) -> str:
-    """Return a generated part of docs/benchmarks.md: that of the large store, or that of everything else."""
+def cores_table(run: Run) -> str:
+    """Return how many cores etcd would need for our rate, at its measured CPU time for a request."""
+    lines = ["| one member | our requests a second | etcd's CPU us for one | cores that etcd needs for our rate |"]
+    lines.append("| --- | ---: | ---: | ---: |")
+    for name, title in CORE_ROWS.items():
+        result = run.result_named(name)
+        if result and (rate := result.median(Contender.OURS)) and (cpu_us := result.median_cpu_us(Contender.ETCD)):
+            lines.append(f"| {title} | {rate:,.0f} | {cpu_us:.1f} | {rate * cpu_us / 1e6:.1f} |")
+    return "\n".join(lines)
+
+
+def documents(run: Run, about: list[str], groups: list[str]) -> list[str]:
+    """Return the generated parts of docs/benchmarks.md for a run of these groups, or of all rows without any."""
+    return [document(run, about, group) for group in groups or ("", "real", "busy")]
+
+
+def document(run: Run, about: list[str], group: str = "") -> str:
+    """Return one generated part: that of a group, or the long table."""
+    if group:
+        results = [result for result in run.results if matches(result.row, group)]
+    else:
+        results = [result for result in run.results if not matches(result.row, "real")]
+    run = dataclasses.replace(run, results=results, capacities=[] if group else run.capacities)
+    begin, end = marks(group)
     parts = [
-        BEGIN_LARGE if is_large else BEGIN,
+        begin,
         f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.",
         "\n".join(f"- {line}" for line in about),
         markdown(table(run)),
         "\n".join(f"- {line}" for line in notes(run)),
-        END_LARGE if is_large else END,
+        "![etcdkit relative to etcd](benchmarks/headline.svg)" if group == "real" else "",
+        cores_table(run) if group == "busy" else "",
+        end,
     ]
     return "\n\n".join(part for part in parts if part)
+
+
+def marks(group: str) -> tuple[str, str]:
+    """Return the lines before and after a generated part."""
+    arguments = f'ARGS="--only {group} --write"' if group else "ARGS=--write"
+    return BEGIN.replace("ARGS=--write", arguments), END.replace("ARGS=--write", arguments)
 
 
 def write_document(path: Path, written: str) -> None:

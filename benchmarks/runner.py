@@ -10,6 +10,7 @@ import statistics
 from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
+from benchmarks.catalogue import REAL
 from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
@@ -125,6 +126,8 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
     if isinstance(scenario, LoopPauses):  # etcd has no event loop
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
+        return [Contender.OURS, Contender.ETCD]
+    if scenario in REAL:  # their targets are relative to a current etcd
         return [Contender.OURS, Contender.ETCD]
     return choose_contenders()
 

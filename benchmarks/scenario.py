@@ -62,6 +62,9 @@ class Workbench:
         """Return the count to use: `full`, or less with --quick."""
         return max(1, full // QUICK_DIVISOR) if self.quick else full
 
+    def seconds(self, full: float) -> float:
+        return full / QUICK_DIVISOR if self.quick else full
+
     def warm_up(self, count: int) -> int:
         return max(1, count // WARM_UP_DIVISOR)
 

@@ -54,6 +54,18 @@ def over_tls(folder: Path) -> Access:
     return Access(flags=tuple(authority.issue("server").flags()), authority=authority.cert)
 
 
+def with_client_certificates(folder: Path) -> Access:
+    """Create the files for TLS on the client port and the peer port; both ask for a certificate."""
+    authority = Authority(folder, "ca")
+    member, client = authority.issue("member"), authority.issue("client")
+    flags = [
+        flag
+        for port in ("", "peer-")
+        for flag in (*member.flags(port), f"--{port}trusted-ca-file={authority.cert}", f"--{port}client-cert-auth")
+    ]
+    return Access(flags=tuple(flags), authority=authority.cert, identity=(client.cert, client.key), peer_scheme="https")
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WithTokens:
     """Calls with a user's token, and their rate relative to calls without one."""

@@ -11,7 +11,7 @@ from typing import Final
 from benchmarks.access import Access
 from benchmarks.clients.protocol import WaitJob, ready_client
 from benchmarks.h2load import run_h2load_http1
-from benchmarks.member import Contender, Member, running_member
+from benchmarks.member import ENABLE_V2, Contender, Member, running_member
 from benchmarks.messages import VALUE_BYTES
 from benchmarks.requests import measured_run
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, check_equal
@@ -19,7 +19,7 @@ from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, check
 KEY_PATH: Final = "/v2/keys/benchkey"
 FORM: Final = b"value=" + b"v" * VALUE_BYTES
 # In etcd the v2 API is off by default.
-WITH_V2: Final = Access(flags=("--enable-v2",))
+WITH_V2: Final = Access(flags=(ENABLE_V2,))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

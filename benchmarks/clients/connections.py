@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
+from benchmarks.access import client_context
 from benchmarks.process import BenchError
 from etcdkit.transport.grpc.client_call import (
     ANSWER_BYTES_MAX,
@@ -52,20 +53,26 @@ def check_answered(call: Stream) -> None:
         raise BenchError(f"refused: {error}")
 
 
-async def connect(address: str, count: int, over: asyncio.Future[None]) -> list[Session]:
+async def connect(address: str, count: int, over: asyncio.Future[None], tls_files: Sequence[str] = ()) -> list[Session]:
     """Open connections. They share one endpoint, and therefore one flush per turn of the loop."""
     loop = asyncio.get_running_loop()
     where = Address(address)
+    context = client_context(tls_files)
+    if context is not None:
+        context.set_alpn_protocols(["h2"])
     endpoint = Endpoint(
         loop,
         server=False,
         hooks=LoadHooks(over),
-        base_headers=base_headers(where, tls=False),
+        base_headers=base_headers(where, tls=context is not None),
         message_bytes_max=ANSWER_BYTES_MAX,
         stream_window_bytes=STREAM_WINDOW_BYTES,
         connection_window_bytes=CONNECTION_WINDOW_BYTES,
     )
-    made = [await loop.create_connection(lambda: Session(endpoint), where.host, where.port) for _ in range(count)]
+    made = [
+        await loop.create_connection(lambda: Session(endpoint), where.host, where.port, ssl=context)
+        for _ in range(count)
+    ]
     return [session for _, session in made]
 
 

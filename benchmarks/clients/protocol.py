@@ -12,7 +12,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Final
 
 from benchmarks.member import REPOSITORY
@@ -76,11 +76,52 @@ class ProbeJob:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PacedJob:
+    """Requests at a fixed rate, on connections that are spread over the addresses."""
+
+    addresses: list[str]
+    tls_files: list[str]  # see Access.tls_files
+    connections: int
+    requests_per_second: int
+    requests: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpdateJob:
+    """Transactions that write `keys` keys in turn, and a watcher of them."""
+
+    address: str
+    connections: int
+    keys: int
+    value_bytes: int
+    requests: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DelayJob:
+    """Watched puts, beside readers of all objects."""
+
+    address: str
+    tls_files: list[str]
+    readers: int
+    puts: int
+
+
+Job = LoadJob | WatchJob | WaitJob | ProbeJob | PacedJob | UpdateJob | DelayJob
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
     """The measured part, as seen by the client."""
 
     seconds: float
     client_cpu_seconds: float
+    # Of each request or event, in seconds, if the client measures them.
+    times: list[float] = field(default_factory=list)
+
+    @property
+    def client_busy(self) -> float:
+        return self.client_cpu_seconds / self.seconds
 
 
 # ---- for the parent
@@ -120,7 +161,7 @@ class Client:
 
 
 @contextmanager
-def ready_client(module: str, job: LoadJob | WatchJob | WaitJob | ProbeJob | None = None) -> Iterator[Client]:
+def ready_client(module: str, job: Job | None = None) -> Iterator[Client]:
     """Start `benchmarks.clients.<module>` and wait until it is ready."""
     command = [sys.executable, "-m", f"benchmarks.clients.{module}"]
     if job is not None:

@@ -43,7 +43,7 @@ def test_a_snapshot_is_created_when_enough_was_applied(tmp_path: Path) -> None:
 
 
 def test_the_log_is_kept_while_snapshots_are_sent(tmp_path: Path) -> None:
-    """The creator asks the sender of the same server."""
+    """The compactor asks the sender of the same server."""
 
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
