@@ -8,8 +8,7 @@ The defaults of the fields are the row of 3.5. Each later row lists what its ver
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdkit.base.version import VERSION
 
@@ -17,8 +16,8 @@ from etcdkit.base.version import VERSION
 AUTO: Final = "auto"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Behavior:
+# Not a dataclass: that module would add a tenth to the start of etcdctl.
+class Behavior(NamedTuple):
     """What etcd of one minor version does, where the versions differ."""
 
     name: str = "3.5"
@@ -32,6 +31,20 @@ class Behavior:
     # What clients see
 
     # Output of etcdctl and etcdutl
+    prints_storage_details: bool = False  # in `endpoint status`, `endpoint hashkv`, `snapshot save` and `status`
+    prints_zero_revision: bool = True  # in a header of the fields format
+    prints_hex_fields: bool = False  # --hex applies to ids in the fields format
+    prints_delete_as_hex: bool = False  # the byte 0x7F in the fields format
+    prints_defrag_time: bool = False
+    prints_added_learner: bool = False  # `member add` says "as learner"
+    prints_root_permissions: bool = False  # `role get root` shows all keys, even if the member sends no permissions
+    hex_client_urls_name: str = "clientURLS"  # in `member list -w json --hex`
+    has_hex_member_json: bool = False  # --hex applies to the JSON of all member commands, and changes only the ids
+    alarm_line_end: str = " "
+    draws_box_tables: bool = False  # with box-drawing characters, and without wrapping
+    counts_live_keys: bool = False  # `snapshot status` counts keys that exist, not the records of all buckets
+    range_delete_pause_seconds: int = 0  # of `del KEY END` without --range
+    lock_timeout_seconds: float | None = None  # the default of etcdutl's --timeout
 
     @property
     def cluster_version(self) -> str:
@@ -41,8 +54,7 @@ class Behavior:
 
 V3_5: Final = Behavior()
 
-V3_6: Final = replace(
-    V3_5,
+V3_6: Final = V3_5._replace(
     name="3.6",
     version="3.6.14",
     # The cluster and its files
@@ -50,16 +62,29 @@ V3_6: Final = replace(
     # Flags and their defaults
     # What clients see
     # Output of etcdctl and etcdutl
+    prints_storage_details=True,
+    prints_zero_revision=False,
+    prints_hex_fields=True,
+    prints_delete_as_hex=True,
+    prints_defrag_time=True,
+    prints_added_learner=True,
+    prints_root_permissions=True,
+    hex_client_urls_name="clientURLs",
+    counts_live_keys=True,
+    range_delete_pause_seconds=2,
 )
 
-V3_7: Final = replace(
-    V3_6,
+V3_7: Final = V3_6._replace(
     name="3.7",
     version="3.7.1",
     # The cluster and its files
     # Flags and their defaults
     # What clients see
     # Output of etcdctl and etcdutl
+    has_hex_member_json=True,
+    alarm_line_end="",
+    draws_box_tables=True,
+    lock_timeout_seconds=10.0,
 )
 
 # By name, the oldest first.
