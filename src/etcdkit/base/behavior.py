@@ -16,7 +16,7 @@ from etcdkit.base.version import VERSION
 AUTO: Final = "auto"
 
 
-# Not a dataclass: that module would add a tenth to the start of etcdctl.
+# Not a dataclass: etcdctl must start fast, and that module is slow to import.
 class Behavior(NamedTuple):
     """What etcd of one minor version does, where the versions differ."""
 

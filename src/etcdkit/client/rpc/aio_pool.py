@@ -36,6 +36,7 @@ class AsyncConnection:
             ssl_context=dialing.ssl_context(endpoint),
             server_hostname=dialing.server_name,
             keepalive=dialing.keepalive,
+            response_bytes_max=dialing.response_bytes_max,
         )
 
     def doubt(self) -> None:

@@ -82,11 +82,20 @@ class RpcClient:
         password: bytes = b"",
         report: Report | None = None,
         request_bytes_max: int | None = None,
+        response_bytes_max: int | None = None,
+        token: bytes = b"",
     ) -> None:
-        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides."""
+        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
+        `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user."""
         self.endpoints = [Endpoint(text) for text in endpoints]
         self.health = Health(self.endpoints)
-        dialing = Dialing(dial_timeout, ssl_context=ssl_context, server_name=server_name, keepalive=keepalive)
+        dialing = Dialing(
+            dial_timeout,
+            ssl_context=ssl_context,
+            server_name=server_name,
+            keepalive=keepalive,
+            response_bytes_max=response_bytes_max,
+        )
         self.pool = Pool(self.health, dialing)
         self._command_timeout = command_timeout
         self._request_bytes_max = request_bytes_max
@@ -94,7 +103,7 @@ class RpcClient:
         self._password = password
         self._report = report
         # None: not authenticated yet. b"": the cluster has authentication off, or no user was given.
-        self._token: bytes | None = None if user else b""
+        self._token: bytes | None = None if user else token
         self._connection_of: WeakKeyDictionary[BlockingStream, Connection] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)

@@ -18,7 +18,7 @@ ANSWER_SECONDS: Final = 1.0
 class Dialing:
     """`server_name`: the name in the servers' certificates, if it is not the endpoint's host."""
 
-    __slots__ = ("seconds_max", "server_name", "keepalive", "_ssl_context")
+    __slots__ = ("seconds_max", "server_name", "keepalive", "response_bytes_max", "_ssl_context")
 
     def __init__(
         self,
@@ -27,10 +27,12 @@ class Dialing:
         ssl_context: ssl.SSLContext | None = None,
         server_name: str = "",
         keepalive: Keepalive | None = None,
+        response_bytes_max: int | None = None,
     ) -> None:
         self.seconds_max = seconds_max
         self.server_name = server_name
         self.keepalive = keepalive
+        self.response_bytes_max = response_bytes_max
         self._ssl_context = ssl_context
 
     def ssl_context(self, endpoint: Endpoint) -> ssl.SSLContext | None:

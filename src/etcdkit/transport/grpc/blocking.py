@@ -209,6 +209,7 @@ class BlockingChannel:
         ssl_context: ssl.SSLContext | None = None,
         server_hostname: str | None = None,
         keepalive: Keepalive | None = None,
+        response_bytes_max: int | None = None,
     ) -> None:
         self.address = Address(address)
         self._connect_timeout = connect_timeout
@@ -220,7 +221,7 @@ class BlockingChannel:
             server=False,
             hooks=ClientHooks(keepalive),
             base_headers=client_call.base_headers(self.address, tls=ssl_context is not None),
-            message_bytes_max=client_call.ANSWER_BYTES_MAX,
+            message_bytes_max=response_bytes_max or client_call.ANSWER_BYTES_MAX,
             stream_window_bytes=client_call.STREAM_WINDOW_BYTES,
             connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
         )

@@ -223,6 +223,7 @@ class Channel:
         ssl_context: ssl.SSLContext | None = None,
         server_hostname: str | None = None,
         keepalive: Keepalive | None = None,
+        response_bytes_max: int | None = None,
     ) -> None:
         self.address = Address(address)
         self._connect_timeout = connect_timeout
@@ -230,6 +231,7 @@ class Channel:
         self._keepalive_timer: asyncio.TimerHandle | None = None
         self._ssl_context = ssl_context
         self._server_hostname = server_hostname or self.address.server_name
+        self._response_bytes_max = response_bytes_max or client_call.ANSWER_BYTES_MAX
         self._connecting = asyncio.Lock()
         self._endpoint: Endpoint | None = None
         self._session: Session | None = None
@@ -368,7 +370,7 @@ class Channel:
                 server=False,
                 hooks=ClientHooks(self._keepalive),
                 base_headers=client_call.base_headers(self.address, tls=self._ssl_context is not None),
-                message_bytes_max=client_call.ANSWER_BYTES_MAX,
+                message_bytes_max=self._response_bytes_max,
                 stream_window_bytes=client_call.STREAM_WINDOW_BYTES,
                 connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
             )

@@ -144,7 +144,8 @@ def failure(call: h2.Stream) -> EtcdError | None:
     if call.expired:
         return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
     if call.refusal == h2.TOO_LARGE:
-        return EtcdError(f"grpc: received message larger than max ({call.refused_value})", RESOURCE_EXHAUSTED)
+        sizes = f"{call.refused_value} vs. {call.session.endpoint.message_bytes_max}"
+        return EtcdError(f"grpc: received message larger than max ({sizes})", RESOURCE_EXHAUSTED)
     if call.refusal:
         return EtcdError("the answer is not well-formed gRPC", INTERNAL)
     if call.grpc_status is not None:

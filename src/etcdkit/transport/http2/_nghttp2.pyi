@@ -90,6 +90,8 @@ class Endpoint:
         """Suppress the scheduled flush: the caller will certainly call flush() in this turn."""
     def flush(self) -> None:
         """Send the queued data of all connections now instead of at the end of the loop's turn."""
+    @property
+    def message_bytes_max(self) -> int: ...
     def sessions(self) -> list[Session]: ...
     def expire(self, now: float) -> int:
         """End the calls whose deadline has passed (if there is a loop, a timer does this)."""
@@ -173,6 +175,8 @@ class Session(asyncio.Protocol):
     bridge: Callable[[Stream], StreamHandler] | None  # Handles requests that are not gRPC; None: they are refused.
 
     def __init__(self, endpoint: Endpoint) -> None: ...
+    @property
+    def endpoint(self) -> Endpoint: ...
     @property
     def transport(self) -> Any: ...
     @property
