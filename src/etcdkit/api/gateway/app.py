@@ -60,7 +60,7 @@ class JsonGateway:
             exchange = HttpExchange(scope, receive, send)
             method = scope["method"]
         try:
-            await self._serve(exchange, find_rpc(scope["path"]), method)
+            await self._serve(exchange, find_rpc(scope["path"]), method, scope.get("state", {}).get("common_name"))
         except Gone:
             return
         except Exception as error:
@@ -68,13 +68,13 @@ class JsonGateway:
             asyncio.get_running_loop().call_exception_handler(what)
             await _refuse(exchange, EtcdError(f"{type(error).__name__}: {error}", INTERNAL))
 
-    async def _serve(self, exchange: Exchange, rpc: Rpc | None, method: str) -> None:
+    async def _serve(self, exchange: Exchange, rpc: Rpc | None, method: str, common_name: str | None) -> None:
         if rpc is None:
             await _respond(exchange, 404, TEXT_HEADERS, b"Not Found\n")
         elif method != "POST":
             await _respond(exchange, 405, TEXT_HEADERS, b"Method Not Allowed\n")
         else:
-            origin = HttpOrigin(exchange.headers, exchange.peer)
+            origin = HttpOrigin(exchange.headers, exchange.peer, common_name)
             try:
                 await self._call(exchange, rpc, origin, origin.timeout_seconds())
             except EtcdError as error:

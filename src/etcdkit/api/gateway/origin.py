@@ -22,8 +22,9 @@ _UNIT_SECONDS: Final = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1
 class HttpOrigin:
     """Implements `api.v3.local.Origin`."""
 
-    def __init__(self, headers: Iterable[tuple[bytes, bytes]], peer: str) -> None:
+    def __init__(self, headers: Iterable[tuple[bytes, bytes]], peer: str, common_name: str | None = None) -> None:
         self.peer = peer
+        self.common_name = common_name  # of the client certificate: it names the client, but is never its user
         self._metadata: dict[bytes, bytes] = {}
         self._timeout: bytes | None = None
         for name, value in headers:

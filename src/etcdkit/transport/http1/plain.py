@@ -50,7 +50,7 @@ class PlainAnswer:
 class HttpRequest:
     """A request. `path` is decoded, with invalid UTF-8 as lone surrogates. Names of `headers` are lower case."""
 
-    __slots__ = ("method", "path", "query", "headers", "body", "common_name", "answer")
+    __slots__ = ("method", "path", "query", "headers", "body", "common_name", "username", "answer")
 
     def __init__(
         self,
@@ -68,6 +68,7 @@ class HttpRequest:
         self.headers: dict[bytes, bytes] = {} if headers is None else headers
         self.body = body
         self.common_name = common_name  # of the client certificate
+        self.username = ""  # the service sets it once it has checked the user
         self.answer: PlainAnswer | None = None
 
 
@@ -161,6 +162,8 @@ class PlainReply:
 
     def __init__(self, write: Callable[[bytes], object], *, is_secure: bool) -> None:
         self.is_secure = is_secure  # the connection has TLS
+        self.peer = ""  # the client's address and port
+        self.common_name: str | None = None  # of the client certificate
         self.is_open = False  # a response is in progress
         self.is_streamed = False  # its length is not known, nor when it ends
         self.on_gone: Callable[[], object] = _nothing  # called if the client disconnects before the end

@@ -205,6 +205,8 @@ class GuardedHttp(HttpToolsProtocol):
         self._out = Gathered(transport, self.loop)
         is_secure = self.scheme == "https"
         self._plain_reply = PlainReply(transport.write, is_secure=is_secure)
+        self._plain_reply.peer = f"{self.client[0]}:{self.client[1]}" if self.client else ""
+        self._plain_reply.common_name = transport.get_extra_info("common_name")
         if self._front is not None:
             self._front.reply = self._plain_reply
         # Copied into the scope of every request, and of WebSockets.
