@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import json
 import os
+import pwd
 import shutil
 import subprocess
+import venv
 from pathlib import Path
 from typing import Final
 
@@ -16,12 +18,26 @@ import pytest
 
 from tests.clients.installed import loopback, started
 from tests.clients.machine import NAMESPACE, as_a_user
-from tests.patience import INSTALL_SECONDS
+from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.reference import REPOSITORY, clean_environment
 
 pytestmark = pytest.mark.slow
 CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
-SOURCE, PROGRAMS, STATE = "/source", "/opt/etcdkit", "/var/lib/etcdkit"
+SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"
+USER: Final = "nobody"  # in place of the user that the image creates
+# That user may still read the interpreter and the test's folder, wherever they lie.
+KEEP_ACCESS: Final = (
+    "setpriv",
+    "--securebits=+no_setuid_fixup",
+    "--inh-caps=+dac_override",
+    "--ambient-caps=+dac_override",
+)
+# In place of the member: it tells what the image's `etcd` has decided.
+REPORT: Final = """
+import json, os, sys
+def etcd():
+    print(json.dumps([os.getuid(), os.environ.get("ETCD_DATA_DIR"), sys.argv[1:]]))
+"""
 
 
 def instructions(kind: str) -> list[str]:
@@ -32,7 +48,7 @@ def instructions(kind: str) -> list[str]:
 
 def here(text: str, folder: Path) -> str:
     """Put the image's paths below a folder."""
-    for path in (SOURCE, PROGRAMS, STATE):
+    for path in (SOURCE, PROGRAMS, STATE, LINKS):
         text = text.replace(path, str(folder) + path)
     return text
 
@@ -60,6 +76,21 @@ def test_what_the_build_needs_is_copied(tmp_path: Path) -> None:
         assert Path(here(f"{SOURCE}/{name}", tmp_path)).is_file()
 
 
+def finish_image(folder: Path) -> dict[str, str]:
+    """Carry out the steps after the installation; return the image's variables."""
+    launcher = folder / "source/contrib/container/etcd"
+    launcher.write_text(here(launcher.read_text(), folder).replace('USER = "etcdkit"', f'USER = "{USER}"'))
+    for path in (STATE, LINKS):
+        Path(here(path, folder)).mkdir(parents=True)
+    for step in instructions("RUN"):
+        if "apt-get" not in step and "pip install" not in step:
+            subprocess.run(["/bin/sh", "-c", here(step, folder)], check=True)
+    (environment,) = instructions("ENV")
+    variables = dict(pair.split("=", 1) for pair in here(environment, folder).split())
+    assert variables == {"PATH": here(f"{PROGRAMS}/bin:$PATH", folder)}
+    return {"PATH": variables["PATH"].replace("$PATH", f"{here(LINKS, folder)}:{os.environ['PATH']}")}
+
+
 def test_the_steps_of_the_image(tmp_path: Path) -> None:
     copy_sources(tmp_path)
     (install,) = [step for step in instructions("RUN") if "pip install" in step]
@@ -74,14 +105,74 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
     )
     assert done.returncode == 0, done.stdout + done.stderr
 
-    programs = Path(here(PROGRAMS, tmp_path)) / "bin"
-    (environment,) = instructions("ENV")
-    variables = dict(pair.split("=", 1) for pair in here(environment, tmp_path).split())
-    assert variables["PATH"] == f"{programs}:$PATH"
-    Path(here(STATE, tmp_path)).mkdir(parents=True)
-    variables = loopback({**variables, "PATH": f"{programs}:{os.environ['PATH']}"})
+    variables = loopback(finish_image(tmp_path))
+    programs = Path(here(LINKS, tmp_path))
     (entry,) = (json.loads(text) for text in instructions("ENTRYPOINT"))
-    command = [str(programs / entry[0]), *entry[1:]]
-    with started([*(as_a_user(command[0], by=(NAMESPACE,)) or []), *command], clean_environment(variables), tmp_path):
+    user = as_a_user(str(programs / entry[0]), by=(NAMESPACE,)) or []
+    with started([*user, *entry], clean_environment(variables), tmp_path) as member:
         ctl = [str(programs / "etcdctl"), f"--endpoints={variables['ETCD_LISTEN_CLIENT_URLS']}", "put", "key", "value"]
         assert subprocess.run(ctl, capture_output=True, env=clean_environment(), check=True).stdout == b"OK\n"
+        process = Path(f"/proc/{member.process.pid}")
+        assert (process / "comm").read_text() == "etcd\n"  # for pgrep and ps -C
+        assert (process / "cmdline").read_text().split("\0")[0].endswith("/etcd")  # for pidof
+    assert Path(here(f"{STATE}/data/member/wal", tmp_path)).is_dir()
+    assert os.access(programs / "etcdutl", os.X_OK)
+
+
+@pytest.fixture
+def image(tmp_path):
+    """The image with REPORT in place of the package."""
+    launcher = tmp_path / "source/contrib/container/etcd"
+    launcher.parent.mkdir(parents=True)
+    shutil.copy(REPOSITORY / "contrib/container/etcd", launcher)
+    venv.create(here(PROGRAMS, tmp_path), symlinks=True)
+    (packages,) = Path(here(PROGRAMS, tmp_path)).glob("lib/*/site-packages")
+    (packages / "etcdkit/cli").mkdir(parents=True)
+    (packages / "etcdkit/cli/programs.py").write_text(REPORT)
+    finish_image(tmp_path)
+    return tmp_path
+
+
+def start(image, *flags, before=(), program=f"{LINKS}/etcd", **variables):
+    """Return the member's user, its ETCD_DATA_DIR, and the warnings."""
+    command = [*before, here(program, image), *flags]
+    environment = clean_environment(variables)
+    done = subprocess.run(
+        command, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=True
+    )
+    user, data_dir, given = json.loads(done.stdout)
+    assert given == list(flags)
+    return user, data_dir, done.stderr
+
+
+def test_the_default_directory_gives_way_to_that_of_an_installer(image):
+    default = here(f"{STATE}/data", image)
+    assert start(image, "--name", "data-dir")[1] == default
+    assert start(image, program=f"{PROGRAMS}/bin/etcd")[1] == default
+    assert start(image, ETCD_DATA_DIR="/elsewhere")[1] == "/elsewhere"
+    for flags in (["--data-dir=/x"], ["--name=a", "-data-dir", "/x"], ["--config-file", "/x"]):
+        assert start(image, *flags)[1] is None
+
+
+def test_root_is_kept_for_installers_and_left_for_the_volume(image):
+    if (
+        os.geteuid() != 0
+        or not shutil.which("setpriv")
+        or subprocess.run([*KEEP_ACCESS, "true"], check=False).returncode
+    ):
+        pytest.skip("only root with its usual capabilities can change to another user")
+    assert not instructions("USER")
+    user, volume = pwd.getpwnam(USER).pw_uid, Path(here(STATE, image))
+    assert start(image, before=KEEP_ACCESS)[0] == 0, "a folder of root is mounted"
+
+    os.chown(volume, user, -1)
+    assert start(image, before=KEEP_ACCESS)[0] == user
+    assert start(image, f"--data-dir={volume}/data", before=KEEP_ACCESS)[0] == 0
+    assert start(image, before=KEEP_ACCESS, ETCD_CONFIG_FILE="/x")[0] == 0
+    assert f"--user {user}" in start(image, before=("setpriv", "--bounding-set=-setuid,-setgid"))[2]
+
+    (volume / "data/member").mkdir(parents=True)
+    os.chown(volume / "data", user, -1)
+    assert start(image, before=KEEP_ACCESS)[0] == 0, "the user could not open what root has left"
+    os.chown(volume / "data/member", user, -1)
+    assert start(image, before=KEEP_ACCESS)[0] == user
