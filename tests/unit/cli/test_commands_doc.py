@@ -33,6 +33,7 @@ ELSEWHERE = {
     "etcdctl dashboard": "etcd has none",
     "etcdctl make-mirror": "test_mirror_real.py",
     "etcdctl snapshot restore": "compared together with `etcdutl`",
+    "etcdctl usage": "etcd has none",
     "etcdutl backup": "test_etcdutl_directories_real.py",
     "etcdutl check v2store": "newer than 3.5.1",
     "etcdutl completion": "new in etcd 3.6",
@@ -43,6 +44,7 @@ ELSEWHERE = {
     "etcdutl snapshot get": "ours alone",
     "etcdutl snapshot ls": "ours alone",
     "etcdutl snapshot save": "ours alone",
+    "etcdutl snapshot usage": "ours alone",
     "etcdutl snapshot verify": "ours alone",
 }
 

@@ -38,6 +38,7 @@ class Command:
         "shows_flags",
         "choices",
         "argument_count",
+        "is_addition",
     )
 
     def __init__(
@@ -56,6 +57,7 @@ class Command:
         shows_flags: bool = True,
         choices: Sequence[str] = (),
         argument_count: int | None = None,
+        is_addition: bool = False,
     ) -> None:
         self.name = name
         self.arguments = arguments
@@ -70,11 +72,13 @@ class Command:
         self.shows_flags = shows_flags  # whether its usage line ends in [flags]
         self.choices = choices  # if it takes one of a few words
         self.argument_count = argument_count  # etcdutl: another number is refused, with the usage
+        self.is_addition = is_addition  # etcd lacks it, so it takes no abbreviation away: `us` means `user`
 
     def find_child(self, word: str) -> Command | None:
         """Return the child called `word`, or the only one whose name begins with it."""
         matches = [child for child in self.children if child.name.startswith(word)]
         exact = next((child for child in matches if child.name == word), None)
+        matches = [child for child in matches if not child.is_addition] or matches
         return exact or (matches[0] if len(matches) == 1 else None)
 
 

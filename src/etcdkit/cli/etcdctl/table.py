@@ -10,6 +10,7 @@ from typing import Final
 from etcdkit.cli.common.completion_command import completion_command
 from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
+from etcdkit.cli.common.usage_flags import USAGE_FLAGS
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
 from etcdkit.cli.etcdctl.table_clusters import CHECK, MAKE_MIRROR
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
@@ -295,6 +296,15 @@ ROOT: Final = Command(
             details=DASHBOARD_DETAILS,
             flags=(CommandFlag("port", INT, "0", "port on 127.0.0.1 (0: any free one)"),),
             module="dashboard",
+        ),
+        Command(
+            "usage",
+            "[options] [prefix]",
+            "Shows which prefixes fill the store",
+            details="It reads all values below the prefix, at one revision. Sizes are of keys and values together.",
+            flags=USAGE_FLAGS,
+            module="usage",
+            is_addition=True,
         ),
         Command("help", "[command]", "Explains a command", details="etcdctl help [path to command]", module="help"),
     ),

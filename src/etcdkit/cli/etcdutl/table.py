@@ -10,6 +10,7 @@ from typing import Final
 from etcdkit.cli.common.completion_command import completion_command
 from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
+from etcdkit.cli.common.usage_flags import USAGE_FLAGS
 from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
 from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR
@@ -46,6 +47,13 @@ SNAPSHOT: Final = Command(
             "Shows hash, revision, number of keys and size of a snapshot file",
             module="snapshot",
             function="run_status",
+        ),
+        Command(
+            "usage",
+            "<filename> [prefix] [options]",
+            "Shows which prefixes fill a snapshot or a stopped member, and the share of old revisions",
+            flags=USAGE_FLAGS,
+            module="usage",
         ),
         *ARCHIVE_COMMANDS,
     ),

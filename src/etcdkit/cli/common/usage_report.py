@@ -1,0 +1,116 @@
+"""What `etcdctl usage` and `etcdutl snapshot usage` share: the tally of their flags, progress, and the output."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import time
+from typing import Any, Final
+
+from etcdkit.base.go_text import hex_bytes, human_bytes, quote
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
+from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.cli.common.printer.choice import FORMATS
+from etcdkit.cli.common.printer.table import table_lines
+from etcdkit.client.usage.tally import UsageReport, UsageRow, UsageTally
+
+TERMINAL_SECONDS: Final = 0.5
+LOG_SECONDS: Final = 5.0
+
+
+def make_tally(flags: ParsedFlags, prefix: bytes) -> UsageTally:
+    """Return an empty tally. Raise Exit if a flag is wrong: before the long read, not after it."""
+    depth, limit, delimiter = flags.integer("depth"), flags.integer("limit"), os.fsencode(flags.string("delimiter"))
+    if depth < 1:
+        raise Exit(BAD_ARGS, "--depth must be at least 1")
+    if limit < 0:
+        raise Exit(BAD_ARGS, "--limit must not be negative")
+    if not delimiter:
+        raise Exit(BAD_ARGS, "--delimiter must not be empty")
+    format_ = flags.string("write-out")
+    if format_ not in FORMATS:
+        raise Exit(BAD_FEATURE, "unsupported output format")
+    if format_ not in ("simple", "table", "json"):
+        raise Exit(BAD_FEATURE, f"{format_} not supported as output format")
+    return UsageTally(prefix, depth=depth, delimiter=delimiter, rows_max=limit or sys.maxsize)
+
+
+class ProgressLine:
+    """Tells on standard error how far a long read is: in one line on a terminal, else in a line now and then."""
+
+    def __init__(self) -> None:
+        self._is_terminal = sys.stderr.isatty()
+        self._pause_seconds = TERMINAL_SECONDS if self._is_terminal else LOG_SECONDS
+        self._due = time.monotonic() + self._pause_seconds
+        self._width = 0
+
+    def show(self, text: str) -> None:
+        if time.monotonic() >= self._due:
+            self._due = time.monotonic() + self._pause_seconds
+            self._write(text)
+
+    def close(self) -> None:
+        if self._width:
+            self._write("")
+
+    def _write(self, text: str) -> None:
+        if self._is_terminal:
+            sys.stderr.write(f"{text:{self._width}}\r")
+            self._width = len(text)
+        else:
+            sys.stderr.write(f"{text}\n")
+        sys.stderr.flush()
+
+
+def print_report(report: UsageReport, format_: str, *, has_history: bool, is_hex: bool = False) -> None:
+    names = [_show_name(row.name, is_hex=is_hex) for row in report.rows]
+    lines = (
+        _json_lines(report, names, has_history) if format_ == "json" else _lines(report, names, format_, has_history)
+    )
+    sys.stdout.buffer.write("".join(f"{line}\n" for line in lines).encode())
+
+
+def _show_name(name: bytes, *, is_hex: bool) -> str:
+    """Return a name as one word, with Go's escapes for all that cannot be seen."""
+    if is_hex:
+        return hex_bytes(name).decode()
+    return quote(name)[1:-1].replace(" ", "\\x20")
+
+
+def _json_lines(report: UsageReport, names: list[str], has_history: bool) -> list[str]:
+    def sums(row: UsageRow) -> dict[str, Any]:
+        old = {"old_revisions": row.old_revisions, "old_bytes": row.old_bytes} if has_history else {}
+        return {"keys": row.keys, "bytes": row.size_bytes, **old}
+
+    rows = [{"name": name, "is_key": row.is_key, **sums(row)} for name, row in zip(names, report.rows, strict=True)]
+    rest = {"rows": report.rest_rows, **sums(report.rest)}
+    fields = {"revision": report.revision, "rows": rows, "rest": rest, "total": sums(report.total)}
+    return [json.dumps(fields, separators=(",", ":"))]
+
+
+def _lines(report: UsageReport, names: list[str], format_: str, has_history: bool) -> list[str]:
+    # These labels have spaces, so no name looks like them.
+    named = list(zip(names, report.rows, strict=True))
+    if report.rest_rows:
+        named.append((f"{report.rest_rows} smaller", report.rest))
+    named.append((f"total at revision {report.revision}", report.total))
+    header = ["keys", "size", "share", *(["old revisions", "old size", "old share"] if has_history else []), "prefix"]
+    body = [[*_cells(row, report.total, has_history), name] for name, row in named]
+    if format_ == "table":
+        return table_lines(header, body)
+    body.insert(0, [title.upper() for title in header])
+    widths = [max(len(row[column]) for row in body) for column in range(len(header) - 1)]
+    return ["  ".join([*map(str.rjust, row, widths), row[-1]]) for row in body]
+
+
+def _cells(row: UsageRow, total: UsageRow, has_history: bool) -> list[str]:
+    whole = row.size_bytes + row.old_bytes
+    cells = [str(row.keys), human_bytes(row.size_bytes), _percent(whole, total.size_bytes + total.old_bytes)]
+    if has_history:
+        cells += [str(row.old_revisions), human_bytes(row.old_bytes), _percent(row.old_bytes, whole)]
+    return cells
+
+
+def _percent(part: int, whole: int) -> str:
+    return f"{part / (whole or 1):.0%}"

@@ -1,0 +1,1 @@
+"""What fills a store: keys and bytes by prefix, for `etcdctl usage`, `etcdutl snapshot usage` and the dashboard."""
