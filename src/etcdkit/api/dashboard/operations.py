@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from etcdkit.api.dashboard import access, accounts, care, folders, keys, leases, members, streams
+from etcdkit.api.dashboard import access, accounts, care, folders, keys, leases, members, streams, top, usage
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields
 
@@ -26,6 +26,7 @@ READS: Final[Mapping[str, Answering]] = {
     "leases": leases.list_leases,
     "access": access.list_access,
     "may": access.explain_access,
+    "top": top.list_top,
 }
 CHANGES: Final[Mapping[str, Answering]] = {
     "save": keys.save_key,
@@ -54,4 +55,5 @@ STREAMS: Final[Mapping[str, Streaming]] = {
     "watch": streams.watch_keys,
     "export": streams.export_keys,
     "snapshot": streams.download_snapshot,
+    "usage": usage.measure_usage,
 }

@@ -37,7 +37,7 @@ async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[byte
             if response.canceled:
                 raise _find_error(cancel_text(response))
             changes = [_describe_event(event) for event in response.events]
-            yield _line({"revision": response.header.revision, "changes": changes})
+            yield json_line({"revision": response.header.revision, "changes": changes})
 
 
 def _find_error(reason: str) -> EtcdError:
@@ -72,7 +72,7 @@ async def export_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[byt
             borders.append(names.kvs[-1].key + ZERO_BYTE)
         for border in borders if names.more else [*borders, end]:
             part = await calls.call(method.KV_RANGE, range_request(start, range_end=border, revision=revision))
-            yield b"".join(_line(describe(pair)) for pair in part.kvs)
+            yield b"".join(json_line(describe(pair)) for pair in part.kvs)
             start = border
         if not names.more:
             return
@@ -86,5 +86,5 @@ async def download_snapshot(calls: ClusterCalls, fields: Fields) -> AsyncGenerat
             yield rpc.SnapshotResponse.FromString(message).blob
 
 
-def _line(fields: dict[str, Any]) -> bytes:
+def json_line(fields: dict[str, Any]) -> bytes:
     return json.dumps(fields, separators=(",", ":")).encode() + b"\n"

@@ -13,6 +13,8 @@ import * as keys from "./pages/keys.js";
 import * as leases from "./pages/leases.js";
 import * as live from "./pages/live.js";
 import * as login from "./pages/login.js";
+import * as top from "./pages/top.js";
+import * as usage from "./pages/usage.js";
 import { observe, refresh } from "./state.js";
 import { plural, showName } from "./text.js";
 
@@ -21,6 +23,8 @@ const VIEWS = {
   keys: ["Keys", keys],
   live: ["Live", live],
   leases: ["Leases", leases],
+  usage: ["Usage", usage],
+  top: ["Top", top],
   access: ["Access", access],
   care: ["Care", care],
 };
