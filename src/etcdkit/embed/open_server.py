@@ -38,6 +38,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
 from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
+from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import has_store
 from etcdkit.transport.http1.fetch import fetch
@@ -120,6 +121,8 @@ def open_files(
             force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
         prepare_backend(backend)
+        if not had_store and not recovered.is_new:
+            warn_if_near_quota(log, size_bytes=backend.size_bytes(), quota_bytes=config.quota_bytes)
         opened.pop_all()
     return recovered, backend
 

@@ -64,6 +64,7 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.snapshots import Snapshots
 from etcdkit.server.state import build_state
 from etcdkit.server.upkeep.compaction_policy import Compactor
+from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.server.upkeep.upkeep import Upkeep
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.lease.clock import LeaseClock
@@ -459,6 +460,7 @@ class Server:
         """A snapshot from the leader replaced the whole state, including the cluster membership."""
         self._conf_state = self.raft.conf_state
         self.upkeep.compact()
+        warn_if_near_quota(self.log, size_bytes=self.backend.size_bytes(), quota_bytes=self.settings.quota_bytes)
         self.watches.restore()
         self.peers.sync()
         self._listener.write_events()

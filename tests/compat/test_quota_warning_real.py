@@ -1,0 +1,34 @@
+"""A member warns if a store that came from elsewhere is near its quota."""
+
+import shutil
+
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.server.upkeep.quota_warning import NEAR_TEXT
+from tests.ours import ours_binary
+from tests.reference_cluster import start_reference_cluster
+
+# 100 values of 4,200 bytes take about 0.85 MB here.
+TIGHT, AMPLE = "--quota-backend-bytes=1000000", "--quota-backend-bytes=1500000"
+
+
+def test_after_etcds_directory_and_after_a_snapshot_of_the_leader(tmp_path):
+    ours = ours_binary("etcd")
+    with start_reference_cluster(tmp_path, 1) as cluster:
+        (first,) = cluster.members
+        with RpcClient([first.endpoint]) as client:
+            for number in range(100):
+                client.kv.put(b"key%d" % number, bytes(4200))
+        first.stop()
+        shutil.copytree(first.data_dir, tmp_path / "copy")
+        first.restart(binary=ours, flags=[AMPLE])
+        assert NEAR_TEXT not in first.log_path.read_text()
+
+        first.stop()
+        shutil.rmtree(first.data_dir)
+        (tmp_path / "copy").rename(first.data_dir)
+        first.restart(flags=[TIGHT, "--snapshot-count=5", "--snapshot-catchup-entries=1"])
+        assert first.log_path.read_text().count(NEAR_TEXT) == 1
+
+        cluster.wait_until(lambda: "compacted Raft logs" in first.log_path.read_text())
+        second = cluster.add_member(learner=True, binary=ours, flags=[TIGHT])
+        cluster.wait_until(lambda: NEAR_TEXT in second.log_path.read_text())
