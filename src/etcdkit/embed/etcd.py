@@ -26,6 +26,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.version import VERSION
 from etcdkit.embed.advertised import with_real_ports
+from etcdkit.embed.auto_join.tickets import TicketFile, give_up_ticket
 from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.embed.discovery.identity import decide_identity
 from etcdkit.embed.first_election import shorten_first_election
@@ -39,6 +40,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_guard import warn_of_open_v2
+from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
@@ -92,8 +94,9 @@ class Etcd:
         log_starting(log, config, member_initialized=config.has_wal)
         if config.memory_mlock:
             lock_memory(log)
-        identity = await decide_identity(config, log, tls.fetch)
+        identity = await self._find_identity(tls)
         server = self._server = open_server(config, log, self._loop, identity, tls)
+        give_up_ticket(TicketFile(config.member_path))
         log_info(
             log,
             "starting etcd server",
@@ -115,6 +118,18 @@ class Etcd:
             warn_of_other_members(config, server.membership.get_members(), log)
         warn_of_open_v2(server, config)
         await self._listeners.listen_to_clients()
+        if config.auto_join:
+            from etcdkit.embed.auto_join.start import become_voter
+
+            await become_voter(server, config, tls)
+
+    async def _find_identity(self, tls: MemberTls) -> Identity:
+        if self.config.auto_join and not self.config.has_wal:
+            # Imported here, as above: it needs the HTTP/1.1 server and the client.
+            from etcdkit.embed.auto_join.start import find_place
+
+            return await find_place(self.config, self._log, tls, self._listeners)
+        return await decide_identity(self.config, self._log, tls.fetch)
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:
         """Make exceptions of callbacks end the member; by default the loop only logs them."""

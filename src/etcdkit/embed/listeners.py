@@ -124,6 +124,17 @@ class Listeners:
             await listener.start()
             log_info(self._log, "serving peer traffic", address=parse_url(url).address)
 
+    async def listen_to_peers_early(self, muxes: Sequence[Mux]) -> None:
+        """Serve the peer ports with `muxes` before the member has a server, until `pause_peers`."""
+        first = len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)
+        self._muxes[first : first + len(muxes)] = muxes
+        for listener in self._of_peers:
+            await listener.start()
+
+    def pause_peers(self) -> None:
+        for listener in self._of_peers:
+            listener.pause()
+
     async def listen_to_clients(self) -> None:
         config, of_peers = self._config, self._of_peers
         for listener in self._all:

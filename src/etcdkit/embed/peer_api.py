@@ -8,6 +8,9 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Sequence
 
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
 from starlette.types import ASGIApp
 
 from etcdkit.api.ops.peer import build_peer_app
@@ -15,12 +18,14 @@ from etcdkit.api.ops.peer_leases import lease_routes
 from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
 from etcdkit.base.ids import format_id
 from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN
+from etcdkit.embed.auto_join.survey import founder_routes
+from etcdkit.server.membership.leader_placement import RANK_PATH
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
 
 
-def build_peer_api(server: Server) -> ASGIApp:
-    """Return the application for requests of other members."""
+def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
+    """Return the application for requests of other members. `founders`: see `auto_join.tickets`."""
 
     async def promote(member_id: int) -> Sequence[dict[str, object]]:
         return _records(await server.cluster.reconfiguration.promote_as_leader(member_id))
@@ -32,6 +37,10 @@ def build_peer_api(server: Server) -> ASGIApp:
     async def list_members() -> Sequence[dict[str, object]]:
         await server.replay.wait_ended()
         return _records(server.membership.get_members())
+
+    async def tell_rank(request: Request) -> Response:
+        await server.replay.wait_ended()
+        return Response(str(server.cluster.leader_placement.told_rank), media_type="text/plain")
 
     def cluster_version() -> str:
         version = "" if server.replay.is_running else server.membership.version
@@ -49,7 +58,12 @@ def build_peer_api(server: Server) -> ASGIApp:
         cluster_version,
         format_id(server.cluster_id),
         list_members,
-        [*lease_routes(server.leases.primary), *member_routes(handlers, server.log)],
+        [
+            *lease_routes(server.leases.primary),
+            *member_routes(handlers, server.log),
+            *founder_routes(founders),
+            Route(RANK_PATH, tell_rank),
+        ],
     )
 
 

@@ -38,7 +38,7 @@ class MemberTls:
         self._log = log
         self._loop = loop
         peers = _of_peers(config, log)
-        clients = _of_clients(config, log)
+        clients = self.client_settings = _of_clients(config, log)
         self._warn_about_http(config, clients, peers)
         # One for each side: however many clients connect, the handshake of a peer neither waits nor is dropped.
         self._limiters = {endpoint: HandshakeLimiter(loop) for endpoint in ("client", "peer")}

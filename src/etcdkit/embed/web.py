@@ -12,6 +12,7 @@ from etcdkit.api.ops.app import build_metrics_app, build_ops_app
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.plain import PlainKeys
+from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.dashboard import add_dashboard, make_peer_channels
 from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.embed.ops import ServerOps
@@ -52,7 +53,7 @@ class Web:
             socket_prefixes=SOCKET_PREFIXES if config.enable_grpc_gateway else (),
             plain=plain,
         )
-        self.peers_app = build_peer_api(server)
+        self.peers_app = build_peer_api(server, TicketFile(config.member_path).load().founders)
         self.peers = HttpServer(self.peers_app, loop=loop)
         self.metrics = HttpServer(build_metrics_app(ops, server.log), loop=loop)
 

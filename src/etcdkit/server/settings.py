@@ -48,6 +48,8 @@ class ServerSettings:
     strict_reconfig_check: bool = True
     max_learners: int = 1
     pre_vote: bool = True
+    avoid_leadership: bool = False
+    slow_disk_handover_seconds: float = 0.0
     auth_token: str = "simple"
     bcrypt_cost: int = 10
     auth_token_ttl_seconds: int = 300

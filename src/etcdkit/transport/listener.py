@@ -86,6 +86,12 @@ class Listener:
         assert self._sock is not None
         return 0 if self._unix_path else int(self._sock.getsockname()[1])
 
+    def pause(self) -> None:
+        """Stop accepting until the next `start`; the address stays bound."""
+        if self._acceptor is not None:
+            self._acceptor.close()
+            self._acceptor = None
+
     def close(self) -> None:
         """Stop accepting; open connections stay."""
         if self._acceptor is not None:

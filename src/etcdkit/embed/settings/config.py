@@ -169,6 +169,14 @@ class Config(ServerSettings):
     set_member_local_addr: bool = False
     fast_lease_keep_alive: bool = True
 
+    # Auto-join
+    auto_join: bool = False
+    auto_join_user: str = ""
+    auto_join_password_file: str = ""
+    auto_join_cert_file: str = ""
+    auto_join_key_file: str = ""
+    auto_join_trusted_ca_file: str = ""
+
     # Dashboard
     enable_dashboard: str = "loopback"
     dashboard_changes_without_auth: bool = False

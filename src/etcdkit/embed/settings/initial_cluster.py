@@ -43,8 +43,9 @@ def check_members(config: Config, members: Mapping[str, tuple[str, ...]], differ
     `difference` describes how its URLs differ from those it advertises; by default their texts are compared.
     """
     if config.name not in members:
-        raise StartError(f'couldn\'t find local name "{config.name}" in the initial cluster configuration')
-    if config.initial_cluster_state == "new":
+        if not (config.auto_join and members):  # then it can only join them
+            raise StartError(f'couldn\'t find local name "{config.name}" in the initial cluster configuration')
+    elif config.initial_cluster_state == "new" or config.auto_join:
         _check_advertised(config, members[config.name], difference)
     if has_duplicate_url(members):
         raise StartError(f"initial cluster {pairs_text(members)} has duplicate url")

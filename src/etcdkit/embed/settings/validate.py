@@ -39,6 +39,9 @@ def check_config(config: Config) -> None:
         raise AdvertiseUrlsUnset
     if config.auto_compaction_mode not in MODES:
         raise ConfigError(f'unknown auto-compaction-mode "{config.auto_compaction_mode}"')
+    if config.slow_disk_handover_seconds < 0:
+        shown = format_duration(config.slow_disk_handover_seconds)
+        raise ConfigError(f"--slow-disk-handover must not be negative (set to {shown})")
     if config.reclaim_space_at_percent > 100:
         raise ConfigError(f"--reclaim-space-at-percent must be at most 100 (set to {config.reclaim_space_at_percent})")
     if config.enable_lease_checkpoint_persist and not config.enable_lease_checkpoint:
@@ -83,6 +86,16 @@ def _check_bootstrap_choice(config: Config) -> None:
             'Choose one of "initial-cluster", "discovery" or "discovery-srv"'
         )
     _check_discovery(config)
+    _check_auto_join(config)
+
+
+def _check_auto_join(config: Config) -> None:
+    if config.auto_join and (config.is_discovered or config.proxy != "off"):
+        raise ConfigError("--auto-join needs --initial-cluster; it does not work with discovery or --proxy")
+    if bool(config.auto_join_user) != bool(config.auto_join_password_file):
+        raise ConfigError("both --auto-join-user and --auto-join-password-file must be set")
+    if bool(config.auto_join_cert_file) != bool(config.auto_join_key_file):
+        raise ConfigError("both --auto-join-cert-file and --auto-join-key-file must be set")
 
 
 def _check_discovery(config: Config) -> None:

@@ -179,6 +179,11 @@ class RaftLoop:
         self._raft.tick()
         self.schedule()
 
+    @property
+    def writes(self) -> WriteQueue:
+        """For reading only."""
+        return self._writes
+
     def expect_disk_stalls(self, is_expected: bool) -> None:
         """While this is set, only the disk thread syncs the log."""
         self._writes.expects_stalls = is_expected

@@ -96,6 +96,7 @@ class WriteQueue:
         self._unsynced_seconds = 0.0  # how long its write blocked the loop
         self._sync_here = InlineSync()
         self.inline_seconds = 0.0  # how long the loop has waited for the disk, in all
+        self.written_count, self.written_seconds = 0, 0.0  # inline writes and jobs, and their time on the disk
         self.is_writing = False  # the disk thread has a write, or a snapshot is being installed
         self.expects_stalls = False  # others write so much to this disk that no sync may run on the loop
 
@@ -182,10 +183,14 @@ class WriteQueue:
 
     def _note_inline(self, seconds: float) -> None:
         self.inline_seconds += seconds
+        self.written_count += 1
+        self.written_seconds += seconds
         self._sync_here.note_inline(seconds)
 
     def _finish(self, writes: list[Write], job: WriteJob, error: BaseException | None) -> None:
         self.is_writing = False
+        self.written_count += 1
+        self.written_seconds += job.sync_seconds
         self._sync_here.note_thread(job.total_seconds(), job.sync_seconds)
         self._on_written(writes, error)
 

@@ -2,6 +2,7 @@
 
 reconfiguration     add, remove, update and promote members
 leader_transfer     let another member lead
+leader_placement    the same without a request, if this member should not lead
 versions            the cluster version; the leader raises it
 downgrades          the way back by one minor version
 publish             this member's name and client URLs
@@ -21,6 +22,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.membership.cluster_version import VersionMonitor
 from etcdkit.server.membership.downgrade import Downgrades
 from etcdkit.server.membership.downgrade_monitor import DowngradeMonitor
+from etcdkit.server.membership.leader_placement import LeaderPlacement
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
 from etcdkit.server.membership.leader_view import LeaderAddress
 from etcdkit.server.membership.peer_requests import PeerVersions, PromotionForwarding
@@ -82,6 +84,9 @@ class ClusterAdministration:
             timeout_seconds=timeout_seconds,
             log=log,
         )
+        self.leader_placement = LeaderPlacement(
+            environment, settings, membership, raft=raft, writes=raft_loop.writes, transfer=self.leader_transfer
+        )
         self._watch_versions(environment, settings, raft)
 
     def _watch_versions(self, environment: Environment, settings: ServerSettings, raft: RaftNode) -> None:
@@ -109,6 +114,8 @@ class ClusterAdministration:
         """Watch over the versions from now on."""
         tasks.start(self.versions.run())
         tasks.start(self._downgrade_monitor.run())
+        if self.leader_placement.is_enabled:
+            tasks.start(self.leader_placement.run())
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         if leader_id:

@@ -1,0 +1,97 @@
+"""The requests of --auto-join to the client ports of other members, with TLS and a user. Go's etcd serves them, too."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.urls import parse_url
+from etcdkit.pb import rpc_pb2
+from etcdkit.server.bootstrap.join_cluster import RemoteCluster
+from etcdkit.state.members import Member
+from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
+
+# For a login and a read. A member that is down costs this time before the next one is asked.
+LIST_SECONDS_MAX: Final = 4.0
+BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
+
+
+class GrpcClusterClient:
+    """Implements `steps.ClusterClient`. Each request reads the files again, so that they can be corrected meanwhile."""
+
+    def __init__(self, config: Config, client_tls: TlsSettings, log: logging.Logger) -> None:
+        """`client_tls` are the settings of this member's client port; the flags of --auto-join replace parts."""
+        self._config = config
+        has_own_pair = bool(config.auto_join_cert_file)
+        self._credentials = Credentials(
+            TlsSettings(
+                cert_file=config.auto_join_cert_file or client_tls.client_cert_file or client_tls.cert_file,
+                key_file=config.auto_join_key_file or client_tls.client_key_file or client_tls.key_file,
+                trusted_ca_file=config.auto_join_trusted_ca_file or client_tls.trusted_ca_file,
+                is_self_signed=client_tls.is_self_signed and not (has_own_pair or config.auto_join_trusted_ca_file),
+                cipher_suites=client_tls.cipher_suites,
+                min_version=client_tls.min_version,
+                max_version=client_tls.max_version,
+            ),
+            log,
+        )
+
+    async def list_members(self, url: str) -> RemoteCluster:
+        async with self._connect(url) as client:
+            response = await client.cluster.member_list(linearizable=True, timeout=LIST_SECONDS_MAX)
+        return RemoteCluster(cluster_id=response.header.cluster_id, members=_decode(response.members))
+
+    async def add_learner(self, url: str, peer_urls: Sequence[str]) -> tuple[int, tuple[Member, ...]]:
+        async with self._connect(url) as client:
+            response = await client.cluster.member_add(peer_urls, is_learner=True)
+        return response.member.ID, _decode(response.members)
+
+    async def remove(self, url: str, member_id: int) -> None:
+        async with self._connect(url) as client:
+            await client.cluster.member_remove(member_id)
+
+    async def promote(self, url: str, member_id: int) -> None:
+        async with self._connect(url) as client:
+            await client.cluster.member_promote(member_id)
+
+    @asynccontextmanager
+    async def _connect(self, url: str) -> AsyncIterator[AsyncRpcClient]:
+        config = self._config
+        try:
+            context = self._credentials.grpc_context() if parse_url(url).is_secure else None
+            password = read_password(config.auto_join_password_file) if config.auto_join_user else b""
+        except (OSError, TlsFilesError, ValueError) as error:
+            raise EtcdError(str(error)) from None
+        async with AsyncRpcClient(
+            [url],
+            command_timeout=config.request_timeout_seconds + LIST_SECONDS_MAX,
+            ssl_context=context,
+            user=config.auto_join_user.encode(errors="surrogateescape"),
+            password=password,
+        ) as client:
+            yield client
+
+
+def read_password(path: str) -> bytes:
+    """Return the first line of a file, without what editors add. Raise OSError."""
+    with Path(path).open("rb") as file:
+        return file.readline(4096).removeprefix(BYTE_ORDER_MARK).rstrip(b"\r\n")
+
+
+def _decode(members: Iterable[rpc_pb2.Member]) -> tuple[Member, ...]:
+    return tuple(
+        Member(
+            id=member.ID,
+            name=member.name,
+            peer_urls=tuple(member.peerURLs),
+            client_urls=tuple(member.clientURLs),
+            is_learner=member.isLearner,
+        )
+        for member in sorted(members, key=lambda member: member.ID)
+    )

@@ -1,0 +1,251 @@
+"""The decisions of a member without data: does it found the cluster, or join it, or wait?
+
+    ask all listed members (survey.py)
+      its own URL leads to another process     wait
+      a founder has its ticket                 start as a founder, too
+      a member has data                        remove the old id, add a learner, start as that learner
+      all have no data, twice in a row         found the cluster
+      otherwise                                wait
+
+Rules
+  * Founding needs a moment at which no listed member had data. Answers come at different times, so all are asked
+    twice: a member that shows the same ticket both times had no data in between.
+  * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
+    response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
+  * Nothing but the ticket is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
+    response in any step only costs time.
+
+The same code runs in `etcd` (start.py) and in the simulator. Promotion follows after the start (promotion.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import logging
+import random
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from math import inf
+from typing import Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.ids import format_id
+from etcdkit.base.log import log_info
+from etcdkit.embed.auto_join.steps import ClusterClient, MustWait, repeat
+from etcdkit.embed.auto_join.survey import HasData, NoData, NoReply, PeerReply, ask_peer, build_waiting_app
+from etcdkit.embed.auto_join.tickets import Tickets, TicketStore
+from etcdkit.server.bootstrap.join_cluster import ExistingCluster, RemoteCluster
+from etcdkit.server.bootstrap.recover import Identity
+from etcdkit.server.bootstrap.version_check import Ask, is_compatible
+from etcdkit.server.settings import ServerSettings
+from etcdkit.state.members import Member
+
+# Between the two surveys. Members that are not listed cannot be asked, but they dial ten times a second.
+LISTEN_SECONDS: Final = 2.0
+# After such a call, the cluster counts as existing for this time.
+CALLED_SECONDS: Final = 5.0
+
+Survey = Mapping[str, PeerReply]  # by peer URL
+
+
+class Newcomer:
+    """See the top of the file. `application` must be served on the peer port while `decide` runs."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        settings: ServerSettings,
+        *,
+        store: TicketStore,
+        ask: Ask,
+        client: ClusterClient,
+        rng: random.Random,
+        log: logging.Logger,
+    ) -> None:
+        """`identity` is what the flags say. Its list need not contain this member; then it founds nothing."""
+        self._identity = identity
+        self._settings = settings
+        self._store = store
+        self._ask = ask
+        self._client = client
+        self._rng = rng
+        self._log = log
+        self._clock = asyncio.get_running_loop().time
+        self._name, self._urls = identity.name, tuple(sorted(identity.initial_advertise_peer_urls))
+        self._plan = _hash_plan(identity)
+        self._called_at = -inf
+        self._ticket = store.load().own
+        if not self._ticket:
+            self._renew_ticket()
+        self.application = build_waiting_app(self._describe, self._note_call)
+
+    async def decide(self) -> Identity:
+        """Return the identity with which the member starts. Wait for as long as none is safe."""
+        log_info(self._log, "auto-join: no data; asking the members", members=sorted(self._identity.initial_cluster))
+        identity = await repeat(self._attempt, self._log)
+        self._ticket = ""
+        return identity
+
+    def _renew_ticket(self) -> None:
+        ticket = f"{self._rng.getrandbits(128):032x}"
+        self._store.save(Tickets(ticket))
+        self._ticket = ticket
+
+    def _describe(self) -> NoData | None:
+        if not self._ticket:
+            return None
+        is_called = self._clock() - self._called_at < CALLED_SECONDS
+        return NoData(name=self._name, ticket=self._ticket, plan=self._plan, is_called=is_called)
+
+    def _note_call(self) -> None:
+        self._called_at = self._clock()
+
+    async def _attempt(self) -> Identity:
+        survey = await self._survey()
+        tickets: tuple[str, ...] = ()
+        if not _with_data(survey):
+            tickets = self._collect_tickets(survey)
+            await asyncio.sleep(LISTEN_SECONDS)
+            survey = await self._survey()
+        if views := _with_data(survey):
+            founders = self._find_founders(views)
+            return self._found(founders) if founders else await self._join(views)
+        if self._collect_tickets(survey) != tickets:
+            raise MustWait("a member has a new disk; asking all again")
+        return self._found(tickets)
+
+    async def _survey(self) -> Survey:
+        urls = sorted({*self._urls, *(url for urls in self._identity.initial_cluster.values() for url in urls)})
+        survey = dict(zip(urls, await asyncio.gather(*(ask_peer(url, self._ask) for url in urls)), strict=True))
+        self._check_own_urls(survey)
+        return survey
+
+    def _check_own_urls(self, survey: Survey) -> None:
+        """Raise MustWait unless the own URLs lead here. Silence is not enough: the old member may only be cut off."""
+        failures = []
+        for url in self._urls:
+            reply = survey[url]
+            if isinstance(reply, NoReply):
+                failures.append(f"{url}: {reply.why}")
+            elif isinstance(reply, HasData) or reply.ticket != self._ticket:
+                raise MustWait(f"another process answers at this member's peer URL {url}; stop one of the two")
+        if len(failures) == len(self._urls):
+            raise MustWait(f"this member cannot reach itself at its peer URL {'; '.join(failures)}")
+
+    # -- founding
+
+    def _collect_tickets(self, survey: Survey) -> tuple[str, ...]:
+        """Return the tickets of all listed members. Raise MustWait unless all have no data and the same plan."""
+        tickets, silent = [], []
+        for name, urls in sorted(self._identity.initial_cluster.items()):
+            replies = [survey[url] for url in urls]
+            reply = next((each for each in replies if isinstance(each, NoData)), None)
+            if reply is None:
+                silent.append(f"{name} ({', '.join(each.why for each in replies if isinstance(each, NoReply))})")
+            elif not self._plan:
+                continue
+            elif (reply.name, reply.plan) != (name, self._plan):
+                raise MustWait(f"{name} has another name, --initial-cluster, token or state than this member expects")
+            elif reply.is_called:
+                raise MustWait(f"a member with data calls {name}, so the cluster exists; add it to --initial-cluster")
+            else:
+                tickets.append(reply.ticket)
+        if silent:
+            raise MustWait(f"no answer from {', '.join(silent)}, which may have the cluster's data")
+        if not self._plan:
+            raise MustWait("no cluster exists yet; this member is not listed, or its state is 'existing'")
+        return tuple(tickets)
+
+    def _find_founders(self, views: Sequence[HasData]) -> tuple[str, ...]:
+        """Return the founders' tickets if this member is one of them, and was not removed while it was away."""
+        founders = next((view.founders for view in views if self._ticket in view.founders), ())
+        if not (founders and self._plan):
+            return ()
+        own_id = self._identity.new_cluster().member_id
+        is_member = all(own_id in [member.id for member in view.members] for view in views if view.members)
+        return founders if is_member else ()
+
+    def _found(self, founders: tuple[str, ...]) -> Identity:
+        self._store.save(Tickets(self._ticket, founders))
+        own_id = format_id(self._identity.new_cluster().member_id)
+        log_info(self._log, "auto-join: no listed member had data; founding the cluster", local_member_id=own_id)
+        return self._identity
+
+    # -- joining
+
+    async def _join(self, views: Sequence[HasData]) -> Identity:
+        helper, url, cluster = await self._reach_quorum(views)
+        old = self._find_old_self(cluster.members)
+        learners = [member for member in cluster.members if member.is_learner and member != old]
+        if len(learners) >= self._settings.max_learners and not (old and old.is_learner):
+            raise MustWait(f"another change is under way: {', '.join(map(_show, learners))} is still a learner")
+        await self._check_version(helper)
+        # From here on the founding id may be gone, even if a member that lags behind still lists it.
+        self._renew_ticket()
+        try:
+            if old is not None:
+                log_info(self._log, "auto-join: removing this member's old id", old_member_id=format_id(old.id))
+                await self._client.remove(url, old.id)
+            log_info(self._log, "auto-join: adding this member as a learner", through=url)
+            member_id, members = await self._client.add_learner(url, self._urls)
+        except EtcdError as error:
+            raise MustWait(f"{url} did not change the members: {error.text}") from None
+        await self._check_version(helper)  # without this member, the others may have raised the cluster's version
+        log_info(self._log, "auto-join: starting as a learner", local_member_id=format_id(member_id))
+        members = tuple(sorted(members, key=lambda member: member.id))
+        joined = ExistingCluster(member_id=member_id, cluster_id=cluster.cluster_id, members=members, remotes=members)
+        return replace(self._identity, existing_cluster=joined, is_new_cluster=False)
+
+    async def _reach_quorum(self, views: Sequence[HasData]) -> tuple[Member, str, RemoteCluster]:
+        """Return a voter that has a quorum, its client URL, and the current members."""
+        cluster_ids = sorted({view.cluster_id for view in views})
+        if len(cluster_ids) > 1:
+            raise MustWait(f"the listed members belong to different clusters: {', '.join(map(format_id, cluster_ids))}")
+        others = [member for view in views for member in view.members if not self._has_own_url(member)]
+        voters = {url: member for member in others if not member.is_learner for url in member.client_urls}
+        failures = []
+        for url, voter in sorted(voters.items()):
+            try:
+                cluster = await self._client.list_members(url)
+            except EtcdError as error:
+                failures.append(f"{url}: {error.reason or error.text}")
+                continue
+            if cluster.cluster_id == cluster_ids[0]:
+                return voter, url, cluster
+            failures.append(f"{url}: it leads to another cluster")
+        details = "; ".join(failures) or "no member serves clients"
+        raise MustWait(f"the cluster exists, but has no quorum or refuses this member ({details})")
+
+    def _has_own_url(self, member: Member) -> bool:
+        return not set(self._urls).isdisjoint(member.peer_urls)
+
+    def _find_old_self(self, members: Sequence[Member]) -> Member | None:
+        """Return the member with these URLs and this name, or none yet. Raise MustWait if one is only similar."""
+        similar = [member for member in members if member.name == self._name or self._has_own_url(member)]
+        for member in similar:
+            if tuple(sorted(member.peer_urls)) != self._urls or member.name not in (self._name, ""):
+                raise MustWait(
+                    f"{_show(member)} has this member's name or a peer URL of it, but not both; "
+                    f"correct the flags, or run `etcdctl member remove {format_id(member.id)}`"
+                )
+        return similar[0] if similar else None
+
+    async def _check_version(self, helper: Member) -> None:
+        if not await is_compatible([helper], 0, self._log, self._ask):
+            raise MustWait(f"{_show(helper)} reports no cluster version that this member can join; see --behave-as")
+
+
+def _hash_plan(identity: Identity) -> str:
+    """Return a hash of the first log entries of the cluster that this member would found; empty if it founds none."""
+    if not identity.is_new_cluster or identity.name not in identity.initial_cluster:
+        return ""
+    return hashlib.sha256(b"".join(entry.data for entry in identity.new_cluster().entries())).hexdigest()
+
+
+def _with_data(survey: Survey) -> list[HasData]:
+    return [reply for reply in survey.values() if isinstance(reply, HasData)]
+
+
+def _show(member: Member) -> str:
+    return f"member {format_id(member.id)} ({member.name or 'not started'}, {','.join(member.peer_urls)})"

@@ -1,0 +1,41 @@
+"""The last step of --auto-join: a member that is a learner has itself promoted, also after a restart."""
+
+from __future__ import annotations
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.ids import format_id
+from etcdkit.base.log import log_info
+from etcdkit.embed.auto_join.steps import ClusterClient, MustWait, repeat
+from etcdkit.server.server import Server
+
+
+async def wait_promoted(server: Server, client: ClusterClient) -> None:
+    """Return when this member is a voter. It must have published itself: then it has applied the log up to there."""
+
+    def is_learner() -> bool:
+        own = server.membership.find_member(server.member_id)
+        return own is not None and own.is_learner
+
+    async def promote() -> None:
+        if not is_learner():
+            return
+        # Only the leader knows whether a learner is ready. Other members would forward the request without its user.
+        leader = server.membership.find_member(server.raft.leader_id)
+        failures = []
+        for url in leader.client_urls if leader else ():
+            try:
+                if (await client.list_members(url)).cluster_id != server.cluster_id:
+                    raise EtcdError("it leads to another cluster")
+                await client.promote(url, server.member_id)
+                await server.service.wait_linearizable()
+            except EtcdError as error:
+                failures.append(f"{url}: {error.reason or error.text}")
+            if not is_learner():
+                return
+        raise MustWait(f"this learner is not promoted yet ({'; '.join(failures) or 'no leader serves'})")
+
+    if is_learner():
+        own_id = format_id(server.member_id)
+        log_info(server.log, "auto-join: caught up; asking for the promotion", local_member_id=own_id)
+        await repeat(promote, server.log)
+        log_info(server.log, "auto-join: this member is a voter", local_member_id=own_id)

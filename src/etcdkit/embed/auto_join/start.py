@@ -1,0 +1,72 @@
+"""--auto-join in a real member: gives its steps files, ports and a client."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import random
+
+from etcdkit.base.log import log_warn
+from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient, read_password
+from etcdkit.embed.auto_join.newcomer import Newcomer
+from etcdkit.embed.auto_join.promotion import wait_promoted
+from etcdkit.embed.auto_join.tickets import TicketFile
+from etcdkit.embed.listeners import Listeners
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
+from etcdkit.embed.settings.initial_cluster import check_initial_cluster
+from etcdkit.embed.tls import MemberTls
+from etcdkit.server.bootstrap.recover import Identity
+from etcdkit.server.server import Server
+from etcdkit.storage.bolt.import_bolt import has_store
+from etcdkit.transport.http1.server import HttpServer
+from etcdkit.transport.mux import Mux
+
+
+async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> Identity:
+    """Return the identity of a member without a log, once that is safe. Raise StartError or OSError."""
+    if has_store(config.member_path) or (config.member_path / "snap" / "db").exists():
+        raise StartError(
+            f"--auto-join: {config.member_path} has a store, but {config.wal_path} has no log. Check --wal-dir; "
+            "if the log is lost, move the data directory away and start again"
+        )
+    identity = Identity(
+        name=config.name,
+        initial_advertise_peer_urls=config.initial_advertise_peer_urls,
+        initial_cluster_token=config.cluster_token,
+        initial_cluster=check_initial_cluster(config),
+        is_new_cluster=config.initial_cluster_state == "new",
+    )
+    newcomer = Newcomer(
+        identity,
+        config,
+        store=TicketFile(config.member_path),
+        ask=tls.fetch,
+        client=GrpcClusterClient(config, tls.client_settings, log),
+        rng=random.SystemRandom(),
+        log=log,
+    )
+    loop = asyncio.get_running_loop()
+    http = HttpServer(newcomer.application, loop=loop)
+    muxes = [Mux(loop=loop, http2=None, http1=http, tls=tls.peer_server(url)) for url in config.listen_peer_urls]
+    try:
+        await listeners.listen_to_peers_early(muxes)
+        return await newcomer.decide()
+    finally:
+        listeners.pause_peers()
+        for mux in muxes:
+            mux.close()
+        http.abort()
+
+
+async def become_voter(server: Server, config: Config, tls: MemberTls) -> None:
+    """Return when the member is a voter. Raise the error that ended it, if it ends before that."""
+    if config.auto_join_user:
+        try:
+            read_password(config.auto_join_password_file)
+        except OSError as error:  # said now, and not only on the day on which the disk is lost
+            log_warn(server.log, "auto-join: cannot read the password file", error=str(error))
+    promoting = server.tasks.start(wait_promoted(server, GrpcClusterClient(config, tls.client_settings, server.log)))
+    await asyncio.wait({promoting, server.fatal}, return_when=asyncio.FIRST_COMPLETED)  # type: ignore[type-var]
+    if server.fatal.done():
+        raise server.fatal.result()

@@ -1,0 +1,73 @@
+"""Tickets: the proof that a disk has been empty since the cluster was founded.
+
+The ids of founding members follow from the flags, so a member without data cannot tell from them whether it has voted
+and acknowledged writes before. Therefore it writes a random ticket to its empty disk, and shows it to the others. A
+founder keeps the tickets that it saw. Who finds its own ticket among them has not lost any data.
+
+Rules
+  * The ticket is in `member/`, so that it is lost together with the data.
+  * The founders' tickets are on disk before the log is: whoever has founded can tell the others, also after a crash.
+  * A member gives up its own ticket before it takes part in raft.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Protocol
+
+FILE_NAME: Final = "auto-join.json"
+
+
+@dataclass(frozen=True, slots=True)
+class Tickets:
+    own: str = ""  # empty once this member has data
+    founders: tuple[str, ...] = ()  # of all listed members at the founding; empty if this member joined later
+
+
+class TicketStore(Protocol):
+    def load(self) -> Tickets: ...
+
+    def save(self, tickets: Tickets, /) -> None:
+        """Replace the tickets, atomically and durably. Raise OSError."""
+
+
+class TicketFile:
+    """The TicketStore in a member's folder."""
+
+    def __init__(self, member_path: Path) -> None:
+        self._path = member_path / FILE_NAME
+
+    def load(self) -> Tickets:
+        """Return the tickets. A damaged file counts as none, which is safe: without a ticket, no id is taken."""
+        try:
+            record = json.loads(self._path.read_bytes())
+            return Tickets(str(record["ticket"]), tuple(map(str, record["founders"])))
+        except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
+            return Tickets()
+
+    def save(self, tickets: Tickets) -> None:
+        folder = self._path.parent
+        for each in (folder.parent, folder):
+            each.mkdir(mode=0o700, parents=True, exist_ok=True)
+        temporary = self._path.with_suffix(".tmp")
+        with temporary.open("w") as file:
+            json.dump({"ticket": tickets.own, "founders": tickets.founders}, file)
+            file.flush()
+            os.fsync(file.fileno())
+        temporary.replace(self._path)
+        for each in (folder, folder.parent):
+            descriptor = os.open(each, os.O_RDONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+
+
+def give_up_ticket(store: TicketStore) -> None:
+    """The member has a log now. If it loses that, its ticket must prove nothing."""
+    tickets = store.load()
+    if tickets.own:
+        store.save(Tickets(founders=tickets.founders))

@@ -1,0 +1,279 @@
+"""--auto-join and the leader's place with real processes, under writes. Each command line stays as it is."""
+
+from __future__ import annotations
+
+import shutil
+import ssl
+import threading
+import time
+from contextlib import contextmanager
+
+import pytest
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.pb import rpc_pb2
+from tests.certificates import Authority
+from tests.clients.machine import go_etcd
+from tests.e2e.slow_disk import slow_disk
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import free_port, start_reference_etcd
+
+pytestmark = pytest.mark.slow
+
+PASSWORD = "not in any log"
+AUTO_JOIN = "--auto-join"
+
+
+def wait_until(is_true):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while True:
+        try:
+            if found := is_true():
+                return found
+        except EtcdError:
+            pass
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+
+
+class Machine:
+    def __init__(self, site, name):
+        self.site, self.name = site, name
+        self.client_url, self.peer_url = (f"{site.scheme}://127.0.0.1:{free_port()}" for _ in range(2))
+        self.binary, self.flags, self.environment = ours_binary("etcd"), [AUTO_JOIN], None
+        self.data_dir = site.folder / f"{name}.etcd"
+        self.running = None
+
+    def start(self):
+        urls = [f"--{flag}-client-urls={self.client_url}" for flag in ("listen", "advertise")]
+        urls += [f"--{flag}-peer-urls={self.peer_url}" for flag in ("listen", "initial-advertise")]
+        self.running = start_reference_etcd(
+            self.site.folder,
+            name=self.name,
+            initial_cluster=",".join(f"{each.name}={each.peer_url}" for each in self.site.machines[:3]),
+            flags=[*urls, *self.flags],
+            binary=self.binary,
+            environment=self.environment,
+            wait=False,
+        )
+
+    def wipe(self):
+        self.running.kill()
+        shutil.rmtree(self.data_dir)
+
+    @property
+    def log(self):
+        return (self.site.folder / f"{self.name}.log").read_text()
+
+    def wait_for_log(self, text, count=1):
+        wait_until(lambda: self.log.count(text) >= count or self.running.process.poll() is not None)
+        assert self.log.count(text) >= count, self.log[-3000:]
+
+
+class Site:
+    """Five machines. The first three are those of --initial-cluster."""
+
+    def __init__(self, folder, scheme="http"):
+        self.folder, self.scheme = folder, scheme
+        self.machines = [Machine(self, f"m{number}") for number in range(1, 6)]
+        self.client_options = {}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *exc_info):
+        for machine in self.machines:
+            if machine.running is not None:
+                machine.running.kill()
+
+    def client(self, *machines):
+        return RpcClient([each.client_url for each in machines or self.machines[:3]], **self.client_options)
+
+    def found(self):
+        for machine in self.machines[:3]:
+            machine.start()
+        return self.wait_for_voters(3)
+
+    def wait_for_voters(self, count, *, without=0):
+        """Return the ids by name, once there are so many started voters, and no other members."""
+
+        def find():
+            with self.client() as client:
+                members = client.cluster.member_list().members
+            voters = {each.name: each.ID for each in members if each.clientURLs and not each.isLearner}
+            return len(members) == len(voters) == count and without not in voters.values() and voters
+
+        return wait_until(find)
+
+    def replace_disk(self, machine):
+        old = self.wait_for_voters(3)[machine.name]
+        machine.wipe()
+        machine.start()
+        self.wait_for_voters(3, without=old)
+
+    def status(self, machine):
+        with self.client(machine) as client:
+            return client.maintenance.status()
+
+    def leads(self, machine):
+        status = self.status(machine)
+        return status.leader == status.header.member_id
+
+    def see_handover(self, machine, member_id):
+        """Give a member the lead, and wait until it has handed over by itself."""
+        before = machine.log.count("leadership transfer finished")
+
+        def has_handed_over():
+            leaders = [each for each in self.machines[:3] if self.leads(each)]
+            if machine.log.count("leadership transfer finished") > before:
+                return True
+            if leaders and machine not in leaders:
+                with self.client(*leaders) as client:
+                    client.maintenance.move_leader(member_id)
+            return False
+
+        wait_until(has_handed_over)
+
+    @contextmanager
+    def under_writes(self, count):
+        """Write all the time. In the end, the first `count` machines must each have all that was acknowledged."""
+        acknowledged, done = {}, threading.Event()
+
+        def write():
+            number = 0
+            with self.client() as client:
+                while not done.wait(0.05):
+                    number += 1
+                    try:
+                        acknowledged[b"k%d" % number] = client.kv.put(b"k%d" % number, b"v").header.revision
+                    except EtcdError:
+                        continue
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            wait_until(lambda: len(acknowledged) >= 5)
+            yield
+            before = len(acknowledged)
+            wait_until(lambda: len(acknowledged) > before)
+        finally:
+            done.set()
+            writer.join()
+        for machine in self.machines[:count]:
+            with self.client(machine) as client:
+                stored = {kv.key: kv.mod_revision for kv in wait_until(lambda: client.kv.get(b"k", prefix=True)).kvs}
+            assert acknowledged.items() <= stored.items(), machine.name
+
+
+def test_three_disks_are_wiped_in_turn_and_the_cluster_grows_to_five(tmp_path):
+    with Site(tmp_path) as site:
+        site.found()
+        with site.under_writes(5):
+            for machine in site.machines[:3]:
+                site.replace_disk(machine)
+            for machine in site.machines[3:]:
+                machine.start()
+            site.wait_for_voters(5)
+
+        for step in ("founding the cluster", "removing this member's old id", "starting as a learner", "is a voter"):
+            site.machines[0].wait_for_log(step)
+
+
+def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_path):
+    with Site(tmp_path) as site:
+        site.found()
+        first, second, third = site.machines[:3]
+        with site.client(third) as client:
+            client.kv.put(b"kept", b"yes")
+        third.running.stop()
+        for machine in (first, second):
+            machine.wipe()
+            machine.start()
+        for machine in (first, second):
+            machine.wait_for_log("no answer from m3")
+        third.start()
+        first.wait_for_log("has no quorum")
+        assert not (first.data_dir / "member/wal").exists() and not (second.data_dir / "member/wal").exists()
+
+        third.running.kill()
+        third.flags.append("--force-new-cluster")
+        third.start()
+        site.wait_for_voters(3)
+
+        with site.client(first) as client:
+            assert wait_until(lambda: client.kv.get(b"kept")).kvs[0].value == b"yes"
+
+
+@pytest.mark.parametrize("version", ["3.5.36"])
+def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
+    with Site(tmp_path, "https") as site:
+        ours = site.machines[0]
+        secure(site, tmp_path)
+        for machine in site.machines[1:3]:
+            machine.binary = go_etcd(version) / "etcd"
+            machine.flags.remove(AUTO_JOIN)
+        password_file = tmp_path / "password"
+        ours.flags += ["--auto-join-user=root", f"--auto-join-password-file={password_file}", "--avoid-leadership"]
+        password_file.write_text("wrong\n")
+        ids = site.found()
+        enable_auth(site)
+
+        with site.under_writes(3):
+            ours.wipe()
+            ours.start()
+            ours.wait_for_log("authentication failed")
+            password_file.write_bytes(b"\xef\xbb\xbf" + PASSWORD.encode() + b"\r\n")
+            ids = site.wait_for_voters(3, without=ids["m1"])
+            site.see_handover(ours, ids["m1"])
+        assert '"reason":"--avoid-leadership"' in ours.log and PASSWORD not in ours.log
+
+
+def test_the_user_may_be_the_name_in_a_certificate(tmp_path):
+    with Site(tmp_path, "https") as site:
+        root = secure(site, tmp_path).issue("root")
+        for machine in site.machines:
+            machine.flags += root.flags("auto-join-")
+        site.found()
+        enable_auth(site)
+
+        with site.under_writes(3):
+            site.replace_disk(site.machines[0])
+
+
+def secure(site, folder):
+    authority = Authority(folder, "ca")
+    pair = authority.issue("member")
+    for machine in site.machines:
+        for side in ("", "peer-"):
+            machine.flags += [*pair.flags(side), f"--{side}trusted-ca-file={authority.cert}"]
+            machine.flags.append(f"--{side}client-cert-auth")
+        machine.flags.append("--bcrypt-cost=4")
+    context = site.client_options["ssl_context"] = ssl.create_default_context(cafile=authority.cert)
+    context.load_cert_chain(pair.cert, pair.key)
+    context.set_alpn_protocols(["h2"])
+    return authority
+
+
+def enable_auth(site):
+    with site.client() as client:
+        client.call(method.USER_ADD, rpc_pb2.AuthUserAddRequest(name=b"root", password=PASSWORD.encode()))
+        client.call(method.USER_GRANT_ROLE, rpc_pb2.AuthUserGrantRoleRequest(user=b"root", role=b"root"))
+        client.call(method.AUTH_ENABLE, rpc_pb2.AuthEnableRequest())
+    site.client_options |= {"user": b"root", "password": PASSWORD.encode()}
+
+
+@pytest.mark.needs("cc")
+def test_a_leader_with_a_slow_disk_hands_over(tmp_path):
+    with Site(tmp_path) as site:
+        slow = site.machines[0]
+        slow.environment = slow_disk(tmp_path, 150)
+        slow.flags.append("--slow-disk-handover=30ms")
+        ids = site.found()
+
+        with site.under_writes(3):
+            site.see_handover(slow, ids["m1"])
+
+        assert '"reason":"slow disk"' in slow.log
