@@ -10,6 +10,9 @@ mark. Every call id below a mark that is old enough has waited too long:
 So a call costs one comparison at its start and one at its answer, and a batch of answers reads the clock once. With
 `--log-level=debug` every call is logged, as in etcd, but at debug level.
 
+In an overload all calls are slow, and a line for each would add to it. So warnings are limited, and one more line tells
+how many were left out.
+
 Upstream: v3rpc/interceptor.go, logUnaryRequestStats.
 """
 
@@ -36,6 +39,9 @@ MARKS_PER_LIMIT: Final = 10
 MARK_SECONDS_MIN: Final = 0.001
 # Calls wait for some seconds at most. With a limit of zero there would be thousands of marks in that time.
 MARKS_MAX: Final = 1000
+# So many warnings in a period, which begins with its first one.
+WARNINGS_MAX: Final = 20
+WARNINGS_SECONDS: Final = 10.0
 
 RANGE_PATH: Final = b"/etcdserverpb.KV/Range"
 PUT_PATH: Final = b"/etcdserverpb.KV/Put"
@@ -76,6 +82,8 @@ class SlowCalls:
         self._call_later = call_later
         self.clock = clock
         self._marks: deque[tuple[int, float]] = deque()  # (call id, time), both ascending; MARKS_MAX at most
+        self._slow_count = 0  # in this period of warnings
+        self._longest_seconds = 0.0  # of the calls that were left out in it
 
     def mark(self, call_id: int, want_next: Callable[[], None]) -> None:
         """Store the time for `call_id` and those after it; `want_next` is called when the next mark is due."""
@@ -109,6 +117,8 @@ class SlowCalls:
     @isolated("the log line about a slow call")
     def tell(self, call: Call, result: Result | None, seconds: float) -> None:
         """Log one call. Must come before the answer, after which its message may be gone."""
+        if not (self._is_debugging or self._may_warn(seconds)):
+            return
         stats = stats_of(call.path, call.message, result)
         (log_debug if self._is_debugging else log_warn)(
             self._log,
@@ -125,6 +135,28 @@ class SlowCalls:
                 "request content": stats.request_content,
             },
         )
+
+    def _may_warn(self, seconds: float) -> bool:
+        """Count a slow call; return whether it gets a line of its own."""
+        if not self._slow_count:
+            self._call_later(WARNINGS_SECONDS, self._end_period)
+        self._slow_count += 1
+        if self._slow_count > WARNINGS_MAX:
+            self._longest_seconds = max(self._longest_seconds, seconds)
+        return self._slow_count <= WARNINGS_MAX
+
+    @isolated("the log line about slow calls")
+    def _end_period(self) -> None:
+        left_out, longest = self._slow_count - WARNINGS_MAX, self._longest_seconds
+        self._slow_count, self._longest_seconds = 0, 0.0
+        if left_out > 0:
+            log_warn(
+                self._log,
+                "more requests were slow than were logged",
+                not_logged=left_out,
+                longest=Duration(longest),
+                period=Duration(WARNINGS_SECONDS),
+            )
 
 
 def stats_of(path: bytes, message: bytes, result: Result | None) -> Stats:

@@ -135,6 +135,23 @@ def test_what_is_said() -> None:
     }
 
 
+def test_an_overload_gets_a_few_warnings_and_a_count_of_the_rest() -> None:
+    lines = Lines()
+    desk, call = Desk(lines), FakeCall()
+    for _ in range(2):
+        lines.lines.clear()
+        for number in range(1_000):
+            desk.slow.tell(call, None, 2.0 if number == 500 else 0.5)
+        assert [line["msg"] for line in lines.lines] == ["request stats"] * 20
+        desk.pass_time(10.0)
+
+        (summary,) = lines.lines[20:]
+        assert (summary["not-logged"], summary["longest"]) == (980, "2s")
+    desk.slow.tell(call, None, 0.5)
+    desk.pass_time(10.0)
+    assert [line["msg"] for line in lines.lines[21:]] == ["request stats"]
+
+
 def test_with_debugging_on_every_call_is_told_and_is_no_warning() -> None:
     class Output:
         def __init__(self) -> None:
