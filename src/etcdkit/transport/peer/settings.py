@@ -46,8 +46,8 @@ class Timeouts:
 
     @property
     def probe_seconds(self) -> float:
-        """How often a peer is probed: often enough to keep the connection open (etcd: read timeout - 1 s)."""
-        return self._patience_seconds * 0.8
+        """How often a peer is probed: before its idle connection is closed, or each probe would need a handshake."""
+        return self._patience_seconds * 0.7
 
     @property
     def _patience_seconds(self) -> float:

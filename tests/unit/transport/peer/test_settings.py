@@ -19,11 +19,16 @@ def test_the_headers_are_etcds() -> None:
 
 
 def test_a_living_link_is_never_given_up() -> None:
-    """etcd's numbers: a heartbeat each 5/3 s, a probe each 4 s, for a reader with a patience of 5 s."""
+    """etcd's numbers: a heartbeat each 5/3 s, for a reader with a patience of 5 s."""
     times = Timeouts()
 
     assert times.link_heartbeat_seconds * 3 == times.read_seconds == 5.0
-    assert times.probe_seconds == times.idle_seconds == 4.0
+    assert times.idle_seconds == 4.0
+
+
+def test_a_probe_comes_before_the_connection_of_the_last_one_is_closed() -> None:
+    """With equal times, each probe made a TLS handshake: a third of an idle member's CPU time."""
+    assert Timeouts().probe_seconds <= Timeouts().idle_seconds - 0.5
 
 
 def test_a_busy_peer_has_as_long_for_its_response_as_for_a_handshake() -> None:
