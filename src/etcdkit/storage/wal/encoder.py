@@ -33,6 +33,7 @@ from etcdkit.storage.wal.record import (
     STATE,
     WalSnapshot,
     encode_frame,
+    frame_parts,
     next_write_number,
 )
 
@@ -184,7 +185,7 @@ class Encoder:
             if size and index < 1 << 28:
                 # The same bytes as Entry.encode().
                 body = prefix + (_LOW[index & 16383] + _SHORT[index >> 14] if index >= 16384 else _SHORT[index])
-                body += b'"' + (_SHORT[size] if size < 16384 else encode_varint(size)) + data
+                body = body + b'"' + (_SHORT[size] if size < 16384 else encode_varint(size)) + data
             else:
                 body = _encode_rare_entry(entry)
             crc = extend(crc, body)
@@ -197,7 +198,7 @@ class Encoder:
                 add(body)
                 add(PADDING[length & 7])
             else:
-                add(encode_frame(ENTRY, crc, body, marks))
+                parts += frame_parts(ENTRY, crc, body, marks)
         self.crc = crc
         self.last_index = entries[-1].index
 

@@ -96,11 +96,18 @@ def next_write_number(marks: int) -> int:
 
 def encode_frame(record_type: int, crc: int, data: bytes | None, marks: int = 0) -> bytes:
     """Return one record in its frame; `crc` already covers `data`."""
-    record = b"\x08%c\x10%b" % (record_type, encode_varint(crc))
-    if data is not None:
-        record += b"\x1a" + encode_varint(len(data)) + data
-    length = len(record)
-    return (length | FRAME_FLAGS[marks][length & 7]).to_bytes(8, "little") + record + PADDING[length & 7]
+    return b"".join(frame_parts(record_type, crc, data, marks))
+
+
+def frame_parts(record_type: int, crc: int, data: bytes | None, marks: int) -> list[bytes]:
+    """Return the frame in parts, so that large data is not copied."""
+    head = b"\x08%c\x10%b" % (record_type, encode_varint(crc))
+    if data is None:
+        data = b""
+    else:
+        head += b"\x1a" + encode_varint(len(data))
+    length = len(head) + len(data)
+    return [(length | FRAME_FLAGS[marks][length & 7]).to_bytes(8, "little"), head, data, PADDING[length & 7]]
 
 
 def decode_entry(data: bytes) -> Entry:
