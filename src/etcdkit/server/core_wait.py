@@ -6,6 +6,7 @@ it is sampled with each heartbeat, and a wait is counted from the last sample be
 
 from __future__ import annotations
 
+import os
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -17,8 +18,12 @@ SAMPLES_MAX: Final = 3
 def read_waited_seconds() -> float | None:
     """Return how long the calling thread has waited for a core in all; None if the system does not tell."""
     try:
-        with open("/proc/thread-self/schedstat", "rb", buffering=0) as file:
-            return int(file.read(128).split()[1]) / 1e9
+        # Without a file object, which would cost more than the system calls.
+        descriptor = os.open("/proc/thread-self/schedstat", os.O_RDONLY)
+        try:
+            return int(os.read(descriptor, 128).split()[1]) / 1e9
+        finally:
+            os.close(descriptor)
     except (OSError, IndexError, ValueError):
         return None
 

@@ -38,6 +38,7 @@ class Pauses:
         self._clock = clock
         self._logged_at: dict[str, float] = {}
         self.total_seconds = 0.0  # of all pauses
+        self.next_tick_at = 0.0  # loop time at which a periodic task wakes the member; the watchdog checks then, too
 
     def note(self, work: str, seconds: float, where: str = "") -> None:
         """Tell how long `work` took; only what took too long is kept. `where` names its code, for the log."""

@@ -36,6 +36,49 @@ def test_each_task_runs_at_its_interval() -> None:
     run(scenario())
 
 
+class ManualLoop:
+    """Timers that fire only in `wake`, each a little late."""
+
+    def __init__(self):
+        self.now, self.timers = 0.0, []
+
+    def time(self):
+        return self.now
+
+    def call_later(self, seconds, callback, *arguments):
+        self.timers.append((self.now + seconds, lambda: callback(*arguments)))
+
+    def wake(self, late):
+        self.timers.sort(key=lambda timer: timer[0])
+        at, callback = self.timers.pop(0)
+        self.now = at + late
+        callback()
+
+
+def test_multiples_of_an_interval_share_its_timer() -> None:
+    loop, runs = ManualLoop(), []
+    pauses = Pauses({}, logging.getLogger(), loop.time)
+    tasks = PeriodicTasks(loop, runs.append, pauses)
+    for seconds in (0.1, 0.1, 0.5, 30.0):
+        tasks.every(seconds, lambda seconds=seconds: runs.append(seconds), "a test")
+    for _ in range(300):
+        loop.wake(late=0.0001)
+
+    assert [runs.count(seconds) for seconds in (0.1, 0.5, 30.0)] == [600, 60, 1]
+    assert [at for at, _ in loop.timers] == [pauses.next_tick_at]
+
+
+def test_late_ticks_do_not_stretch_a_longer_interval() -> None:
+    loop, runs = ManualLoop(), []
+    tasks = PeriodicTasks(loop, runs.append, PAUSES)
+    tasks.every(0.01, lambda: None, "a test")
+    tasks.every(0.1, lambda: runs.append(loop.now), "a test")
+    for _ in range(20):
+        loop.wake(late=0.04)
+
+    assert len(runs) == 10
+
+
 def test_after_a_stop_no_task_runs_again() -> None:
     async def scenario() -> None:
         loop = asyncio.get_running_loop()

@@ -25,9 +25,9 @@ from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_SECONDS_MIN, Pauses
 
 # A pause can begin right after a check, so it is measured too short by this time at most.
 CHECK_SECONDS: Final = 0.01
-# To wake an idle member that often would triple its use of the processor.
+# Those checks would wake a member that mostly sleeps. It is checked with its tick, which wakes it anyway.
 IDLE_CHECK_SECONDS: Final = 0.1
-IDLE_CPU_SHARE: Final = 0.05
+IDLE_CPU_SHARE: Final = 0.3
 # A delay is the member's own work if its thread ran for this share of it.
 WORK_CPU_SHARE: Final = 0.75
 FRAMES_MAX: Final = 4
@@ -61,7 +61,7 @@ class Watchdog:
         self._interval_seconds = CHECK_SECONDS
         self._where = ""
 
-    def check(self) -> float:
+    def check(self, seconds_to_tick: float = 0.0) -> float:
         """Report the delay of this call, without pauses that are reported already. Return the seconds to the next."""
         pauses, last, usage = self._pauses, self._usage, self._read()
         seconds, cpu_seconds = usage.seconds - last.seconds, usage.cpu_seconds - last.cpu_seconds
@@ -73,7 +73,12 @@ class Watchdog:
         elif delay >= WAITING_SECONDS_MIN:
             pauses.note(WAITING, delay, self._where)
         self._usage, self._reported_seconds, self._where = usage, pauses.total_seconds, ""
-        self._interval_seconds = IDLE_CHECK_SECONDS if cpu_seconds < IDLE_CPU_SHARE * seconds else CHECK_SECONDS
+        if cpu_seconds >= IDLE_CPU_SHARE * seconds:
+            self._interval_seconds = CHECK_SECONDS
+        elif CHECK_SECONDS <= seconds_to_tick <= IDLE_CHECK_SECONDS:
+            self._interval_seconds = seconds_to_tick
+        else:
+            self._interval_seconds = IDLE_CHECK_SECONDS
         return self._interval_seconds
 
     def on_alarm(self, number: int, frame: FrameType | None) -> None:
@@ -95,7 +100,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
 
     def check() -> None:
         nonlocal timer
-        seconds = watchdog.check()
+        seconds = watchdog.check(pauses.next_tick_at - loop.time())
         timer = loop.call_later(seconds, check)
         # Before the delay counts as a pause, so that the slow code still runs.
         signal.setitimer(signal.ITIMER_REAL, seconds + PAUSE_SECONDS / 2)

@@ -58,6 +58,13 @@ def test_an_idle_member_is_checked_less_often() -> None:
     assert (dog.check(), dog.check(), histograms) == (IDLE_CHECK_SECONDS, CHECK_SECONDS, {})
 
 
+def test_an_idle_member_is_checked_when_its_tick_wakes_it() -> None:
+    dog, _, histograms = watch(ThreadUsage(0.01, 0.0, 0), ThreadUsage(0.07, 0.0, 0), ThreadUsage(0.17, 0.0, 0))
+
+    assert [dog.check(seconds) for seconds in (0.06, 0.0, 5.0)] == [0.06, IDLE_CHECK_SECONDS, IDLE_CHECK_SECONDS]
+    assert histograms == {}
+
+
 # In a process of its own, because pytest uses SIGALRM, too.
 SCRIPT = """
 import asyncio, json, signal, time, uvloop
