@@ -5,6 +5,9 @@ So ids, headers and hashes may be compared as they are. A script gets the runnin
 
 from __future__ import annotations
 
+import json
+import time
+import urllib.request
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,11 +15,15 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 Seen = TypeVar("Seen")
+
+NEWER_VERSIONS = ("3.6.17", "3.7.4")
+POLL_SECONDS = 0.05
 
 
 @dataclass(frozen=True)
@@ -33,17 +40,25 @@ class Starter(Protocol):
     def __call__(self, *flags: str, wait: bool = True) -> RunningEtcd: ...
 
 
-def run_restarting(tmp_path: Path, script: Callable[[Starter], Seen], *, real: Path | None = None) -> Both[Seen]:
-    """Run `script`, which starts and stops a member as it likes, with each kind."""
+def run_restarting(
+    tmp_path: Path, script: Callable[[Starter], Seen], *, real: Path | None = None, own_flags: Sequence[str] = ()
+) -> Both[Seen]:
+    """Run `script`, which starts and stops a member as it likes, with each kind. Only ours gets `own_flags`."""
     ports = free_port(), free_port()
     seen: list[Seen] = []
-    for name, binary in (("real", real), ("ours", ours_binary("etcd"))):
+    for name, binary, more in (("real", real, ()), ("ours", ours_binary("etcd"), own_flags)):
         folder = tmp_path / name
         folder.mkdir()
 
-        def start(*flags: str, wait: bool = True, folder: Path = folder, binary: Path | None = binary) -> RunningEtcd:
+        def start(
+            *flags: str,
+            wait: bool = True,
+            folder: Path = folder,
+            binary: Path | None = binary,
+            more: Sequence[str] = more,
+        ) -> RunningEtcd:
             return start_reference_etcd(
-                folder, client_port=ports[0], peer_port=ports[1], binary=binary, flags=flags, wait=wait
+                folder, client_port=ports[0], peer_port=ports[1], binary=binary, flags=(*flags, *more), wait=wait
             )
 
         seen.append(script(start))
@@ -60,6 +75,28 @@ def run_on_both(
             return script(server)
 
     return run_restarting(tmp_path, once, real=real)
+
+
+def run_on_version(
+    tmp_path: Path, version: str, script: Callable[[RunningEtcd], Seen], *, flags: Sequence[str] = ()
+) -> Both[Seen]:
+    """Run `script` on Go's etcd of `version`, and on ours that behaves as it. Both have settled their versions."""
+    minor = version.rpartition(".")[0]
+
+    def once(start: Starter) -> Seen:
+        with start(*flags) as server:
+            deadline = time.monotonic() + PATIENCE_SECONDS
+            while (versions := _read_version(server)).get("storage") != f"{minor}.0":
+                assert time.monotonic() < deadline, versions
+                time.sleep(POLL_SECONDS)
+            return script(server)
+
+    return run_restarting(tmp_path, once, real=go_etcd(version) / "etcd", own_flags=[f"--behave-as={minor}"])
+
+
+def _read_version(server: RunningEtcd) -> Any:
+    with urllib.request.urlopen(f"{server.client_url}/version", timeout=PATIENCE_SECONDS) as answer:
+        return json.load(answer)
 
 
 class Client:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from etcdkit.base.errors import FAILED_PRECONDITION, UNAVAILABLE
 from etcdkit.base.version import VERSION
 
 # The value of --behave-as that follows the data directory, else the cluster that is joined.
@@ -27,8 +28,20 @@ class Behavior(NamedTuple):
     has_v2_api: bool = True
 
     # Flags and their defaults
+    snapshot_count: int = 100_000
+    discovery_fallback: str = "proxy"
+    refuses_both_flag_names: bool = False  # --experimental-x together with --x
 
     # What clients see
+    not_capable_code: int = UNAVAILABLE  # of the errors for a learner, for a replay, and for an unknown cluster version
+    checks_sort_order: bool = False
+    checks_client_api_version: bool = False
+    translates_maintenance_errors: bool = False  # else those of authentication have the code Unknown
+    shows_root_permission: bool = False  # RoleGet of root: all keys, whatever was granted
+    is_auth_status_public: bool = False
+    token_index_lag: int = 0  # a simple token names the index of its entry minus this; Go's members compare it
+    hashes_all_compactions: bool = False  # else only with CompactHashCheck; HashKV at their revisions returns these
+    has_gateway_v2: bool = False  # grpc-gateway v2: another form of errors, more forms of base64
 
     # Output of etcdctl and etcdutl
     prints_storage_details: bool = False  # in `endpoint status`, `endpoint hashkv`, `snapshot save` and `status`
@@ -60,7 +73,18 @@ V3_6: Final = V3_5._replace(
     # The cluster and its files
     has_v2_api=False,
     # Flags and their defaults
+    snapshot_count=10_000,
+    discovery_fallback="exit",
+    refuses_both_flag_names=True,
     # What clients see
+    not_capable_code=FAILED_PRECONDITION,
+    checks_sort_order=True,
+    checks_client_api_version=True,
+    translates_maintenance_errors=True,
+    shows_root_permission=True,
+    token_index_lag=1,
+    hashes_all_compactions=True,
+    has_gateway_v2=True,
     # Output of etcdctl and etcdutl
     prints_storage_details=True,
     prints_zero_revision=False,
@@ -80,6 +104,7 @@ V3_7: Final = V3_6._replace(
     # The cluster and its files
     # Flags and their defaults
     # What clients see
+    is_auth_status_public=True,
     # Output of etcdctl and etcdutl
     has_hex_member_json=True,
     alarm_line_end="",

@@ -1,6 +1,8 @@
 """All errors that etcd sends to clients, with their gRPC codes and exact texts.
 
-Go clients compare errors by text, so a text here is an interface. Codes are those of etcd 3.5.
+Go clients compare errors by text, so a text here is an interface. Codes are those of etcd 3.5; for three errors
+the server takes the code from `behavior.Behavior.not_capable_code`.
+
 Other failures are not here. Failures of the environment (timeouts, disks) are ordinary exceptions, which are retried or
 reported. Our own bugs are `etcdkit.base.invariant.InvariantError`, which stops the member.
 

@@ -14,6 +14,7 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.health import HealthApi
 from etcdkit.api.v3.interceptors.auth import AuthInterceptor
 from etcdkit.api.v3.interceptors.authentication import Authenticator, no_common_name
+from etcdkit.api.v3.interceptors.client_version import check_client_versions
 from etcdkit.api.v3.interceptors.member_state import Interceptors
 from etcdkit.api.v3.interceptors.slow_calls import SlowCalls
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
@@ -91,7 +92,15 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         call_later=server.environment.loop.call_later,
     )
     dispatcher = Dispatcher(service, header, tasks, slow_calls)
-    kv = KvApi(service, server.reads, dispatcher, header, server.upkeep.compactions, txn_ops_max=config.max_txn_ops)
+    kv = KvApi(
+        service,
+        server.reads,
+        dispatcher,
+        header,
+        server.upkeep.compactions,
+        txn_ops_max=config.max_txn_ops,
+        checks_sort_order=config.behavior.checks_sort_order,
+    )
     permissions = state.applier.permissions
     lease = LeaseApi(dispatcher, header, state.lessor, server.request_ids, renewer, permissions)
     cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration, read_urls)
@@ -124,6 +133,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         **_maintenance_methods(maintenance),
         **_auth_methods(auth),
         b"/grpc.health.v1.Health/Check": UnaryMethod(health.check),
+        b"/grpc.health.v1.Health/List": UnaryMethod(health.list),
         b"/grpc.health.v1.Health/Watch": StreamMethod(health.watch),
     }
     local = LocalMethods(methods)
@@ -141,9 +151,18 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
 
 def _add_interceptors(server: Server, methods: Methods, authenticator: Authenticator, tasks: TaskOwner) -> Interceptors:
     """Install the interceptors that are needed now, and again when the member's status changes."""
-    auth = server.auth
-    user_check = AuthInterceptor(auth, authenticator, progress=server.raft, reader=server.service, tasks=tasks)
-    interceptors = Interceptors(methods, server.raft, user_check, server.replay)
+    auth, behavior = server.auth, server.settings.behavior
+    if behavior.checks_client_api_version:
+        check_client_versions(methods.values())
+    user_check = AuthInterceptor(
+        auth,
+        authenticator,
+        progress=server.raft,
+        reader=server.service,
+        tasks=tasks,
+        translates_errors=behavior.translates_maintenance_errors,
+    )
+    interceptors = Interceptors(methods, server.raft, user_check, server.replay, behavior.not_capable_code)
     interceptors.refresh()
     return interceptors
 

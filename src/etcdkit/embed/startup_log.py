@@ -49,7 +49,7 @@ def _own_settings(config: Config) -> dict[str, object]:
         "heartbeat-interval": Duration(config.heartbeat_interval_ms / 1_000),
         "election-timeout": Duration(config.election_timeout_ms / 1_000),
         "initial-election-tick-advance": config.initial_election_tick_advance,
-        "snapshot-count": config.snapshot_count,
+        "snapshot-count": config.entries_per_snapshot,
         "max-wals": config.max_wals,
         "max-snapshots": config.max_snapshots,
         "snapshot-catchup-entries": config.snapshot_catchup_entries,

@@ -74,6 +74,7 @@ def _build_client_app(
 ) -> HttpMiddleware:
     has_gateway = config.enable_grpc_gateway
     message_bytes_max = config.request_bytes_max + GRPC_OVERHEAD_BYTES
+    gateway = gateway_routes(api.gateway, message_bytes_max=message_bytes_max, is_v2=config.behavior.has_gateway_v2)
     return build_ops_app(
         ops,
         server.log,
@@ -81,7 +82,7 @@ def _build_client_app(
         hosts=config.host_whitelist,
         names_count=lambda: has_gateway and config.client_cert_auth and server.auth.is_enabled,
         more_routes=[
-            *(gateway_routes(api.gateway, message_bytes_max=message_bytes_max) if has_gateway else ()),
+            *(gateway if has_gateway else ()),
             *v2_routes,
             *(_pprof_routes() if config.has_pprof else ()),
         ],

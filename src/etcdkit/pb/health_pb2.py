@@ -15,17 +15,25 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17\x65tcdkit/pb/health.proto\x12\x16\x65tcdkit.grpc.health.v1\"%\n\x12HealthCheckRequest\x12\x0f\n\x07service\x18\x01 \x01(\t\"\xb1\x01\n\x13HealthCheckResponse\x12I\n\x06status\x18\x01 \x01(\x0e\x32\x39.etcdkit.grpc.health.v1.HealthCheckResponse.ServingStatus\"O\n\rServingStatus\x12\x0b\n\x07UNKNOWN\x10\x00\x12\x0b\n\x07SERVING\x10\x01\x12\x0f\n\x0bNOT_SERVING\x10\x02\x12\x13\n\x0fSERVICE_UNKNOWN\x10\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17\x65tcdkit/pb/health.proto\x12\x16\x65tcdkit.grpc.health.v1\"%\n\x12HealthCheckRequest\x12\x0f\n\x07service\x18\x01 \x01(\t\"\xb1\x01\n\x13HealthCheckResponse\x12I\n\x06status\x18\x01 \x01(\x0e\x32\x39.etcdkit.grpc.health.v1.HealthCheckResponse.ServingStatus\"O\n\rServingStatus\x12\x0b\n\x07UNKNOWN\x10\x00\x12\x0b\n\x07SERVING\x10\x01\x12\x0f\n\x0bNOT_SERVING\x10\x02\x12\x13\n\x0fSERVICE_UNKNOWN\x10\x03\"\x13\n\x11HealthListRequest\"\xbe\x01\n\x12HealthListResponse\x12J\n\x08statuses\x18\x01 \x03(\x0b\x32\x38.etcdkit.grpc.health.v1.HealthListResponse.StatusesEntry\x1a\\\n\rStatusesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12:\n\x05value\x18\x02 \x01(\x0b\x32+.etcdkit.grpc.health.v1.HealthCheckResponse:\x02\x38\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'etcdkit.pb.health_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
+  _globals['_HEALTHLISTRESPONSE_STATUSESENTRY']._loaded_options = None
+  _globals['_HEALTHLISTRESPONSE_STATUSESENTRY']._serialized_options = b'8\001'
   _globals['_HEALTHCHECKREQUEST']._serialized_start=51
   _globals['_HEALTHCHECKREQUEST']._serialized_end=88
   _globals['_HEALTHCHECKRESPONSE']._serialized_start=91
   _globals['_HEALTHCHECKRESPONSE']._serialized_end=268
   _globals['_HEALTHCHECKRESPONSE_SERVINGSTATUS']._serialized_start=189
   _globals['_HEALTHCHECKRESPONSE_SERVINGSTATUS']._serialized_end=268
+  _globals['_HEALTHLISTREQUEST']._serialized_start=270
+  _globals['_HEALTHLISTREQUEST']._serialized_end=289
+  _globals['_HEALTHLISTRESPONSE']._serialized_start=292
+  _globals['_HEALTHLISTRESPONSE']._serialized_end=482
+  _globals['_HEALTHLISTRESPONSE_STATUSESENTRY']._serialized_start=390
+  _globals['_HEALTHLISTRESPONSE_STATUSESENTRY']._serialized_end=482
 # @@protoc_insertion_point(module_scope)

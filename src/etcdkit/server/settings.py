@@ -17,7 +17,6 @@ from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
 Number = TypeVar("Number", int, float)
 
 QUOTA_BACKEND_BYTES_DEFAULT: Final = 2 * 1024 * 1024 * 1024
-SNAPSHOT_COUNT_DEFAULT: Final = 100_000
 CATCHUP_ENTRIES_DEFAULT: Final = 5_000
 COMPACTION_BATCH_LIMIT_DEFAULT: Final = 1_000
 COMPACTION_SLEEP_SECONDS_DEFAULT: Final = 0.01
@@ -30,12 +29,16 @@ REQUEST_SECONDS_BASE: Final = 5.0
 NAME_DEFAULT: Final = "default"
 
 
+class NotGiven(int):
+    """A default of 3.5 in a setting that the user has not given. The default of the member's version applies."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerSettings:
     """The settings of one member."""
 
     name: str = NAME_DEFAULT
-    snapshot_count: int = 100_000
+    snapshot_count: int = NotGiven(V3_5.snapshot_count)  # noqa: RUF009
     snapshot_catchup_entries: int = 5_000
     heartbeat_interval_ms: int = 100
     election_timeout_ms: int = 1_000
@@ -97,7 +100,8 @@ class ServerSettings:
 
     @property
     def entries_per_snapshot(self) -> int:
-        return self.snapshot_count or SNAPSHOT_COUNT_DEFAULT
+        is_given = self.snapshot_count != 0 and not isinstance(self.snapshot_count, NotGiven)
+        return self.snapshot_count if is_given else self.behavior.snapshot_count
 
     @property
     def entries_kept(self) -> int:

@@ -42,7 +42,10 @@ def build_state(
         on_granted=on_granted,
     )
     store = Store(
-        backend, lessor, are_compactions_hashed=settings.compact_hash_check_enabled, slice_kvs=environment.slice_kvs
+        backend,
+        lessor,
+        are_compactions_hashed=settings.compact_hash_check_enabled or settings.behavior.hashes_all_compactions,
+        slice_kvs=environment.slice_kvs,
     )
     store.restore()
     lessor.bind(store)
@@ -50,7 +53,11 @@ def build_state(
     membership = _build_membership(environment, settings, recovered, backend)
     alarms = AlarmStore(backend)
     tokens = make_tokens(
-        settings.auth_token, ttl_seconds=settings.auth_token_seconds, clock=environment.loop.time, log=log
+        settings.auth_token,
+        ttl_seconds=settings.auth_token_seconds,
+        clock=environment.loop.time,
+        log=log,
+        index_lag=settings.behavior.token_index_lag,
     )
     applier = Applier(
         store=store,
@@ -59,7 +66,7 @@ def build_state(
         membership=membership,
         v2store=recovered.v2store,
         backend=backend,
-        auth=AuthStore(backend, tokens, on_auth_switch),
+        auth=AuthStore(backend, tokens, on_auth_switch, settings.behavior),
         wall_ns=environment.wall_ns,
         is_awaited=waiting.__contains__,
     )

@@ -32,7 +32,16 @@ from etcdkit.api.gateway.paths import Rpc, find_rpc
 from etcdkit.api.gateway.requests import RequestReader
 from etcdkit.api.gateway.status import error_body, http_status, stream_error_body
 from etcdkit.api.v3.local import LocalMethods, LocalStream
-from etcdkit.base.errors import DEADLINE_EXCEEDED, INTERNAL, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, UNKNOWN, EtcdError
+from etcdkit.base.errors import (
+    DEADLINE_EXCEEDED,
+    INTERNAL,
+    INVALID_ARGUMENT,
+    NOT_FOUND,
+    RESOURCE_EXHAUSTED,
+    UNIMPLEMENTED,
+    UNKNOWN,
+    EtcdError,
+)
 from etcdkit.transport.grpc.refusals import too_large
 
 JSON_HEADER: Final = (b"content-type", b"application/json")
@@ -46,7 +55,9 @@ Result = TypeVar("Result")
 class JsonGateway:
     """ASGI application below /v3/ and /v3beta/, for HTTP and WebSocket."""
 
-    def __init__(self, methods: LocalMethods, *, message_bytes_max: int) -> None:
+    def __init__(self, methods: LocalMethods, *, message_bytes_max: int, is_v2: bool = False) -> None:
+        """`is_v2`: behave as grpc-gateway v2, which etcd has from 3.6 on."""
+        self._is_v2 = is_v2
         self._methods = methods
         self._message_bytes_max = message_bytes_max
 
@@ -66,19 +77,29 @@ class JsonGateway:
         except Exception as error:
             what = {"message": f"the gateway failed at {scope['path']}", "exception": error}
             asyncio.get_running_loop().call_exception_handler(what)
-            await _refuse(exchange, EtcdError(f"{type(error).__name__}: {error}", INTERNAL))
+            await self._refuse(exchange, EtcdError(f"{type(error).__name__}: {error}", INTERNAL))
 
     async def _serve(self, exchange: Exchange, rpc: Rpc | None, method: str, common_name: str | None) -> None:
         if rpc is None:
-            await _respond(exchange, 404, TEXT_HEADERS, b"Not Found\n")
+            await self._refuse_route(exchange, 404, EtcdError("Not Found", NOT_FOUND))
         elif method != "POST":
-            await _respond(exchange, 405, TEXT_HEADERS, b"Method Not Allowed\n")
+            await self._refuse_route(exchange, 405, EtcdError("Method Not Allowed", UNIMPLEMENTED))
         else:
             origin = HttpOrigin(exchange.headers, exchange.peer, common_name)
             try:
                 await self._call(exchange, rpc, origin, origin.timeout_seconds())
             except EtcdError as error:
-                await _refuse(exchange, error)
+                await self._refuse(exchange, error)
+
+    async def _refuse_route(self, exchange: Exchange, status_of_v1: int, error: EtcdError) -> None:
+        if self._is_v2:
+            await self._refuse(exchange, error)
+        else:
+            await _respond(exchange, status_of_v1, TEXT_HEADERS, f"{error.text}\n".encode())
+
+    async def _refuse(self, exchange: Exchange, error: EtcdError) -> None:
+        status, body = http_status(error.code, is_v2=self._is_v2), error_body(error, is_v2=self._is_v2)
+        await _respond(exchange, status, [JSON_HEADER], body)
 
     async def _call(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None) -> None:
         """Answer the request. Raise EtcdError only if nothing has been sent."""
@@ -87,14 +108,14 @@ class JsonGateway:
             await self._call_with_stream(exchange, rpc, origin, timeout, reader)
             return
         try:
-            message = self._checked(encode_message(rpc.request, await reader.read_only()))
+            message = self._checked(encode_message(rpc.request, await reader.read_only(), self._is_v2))
         except JsonError as error:
             raise EtcdError(str(error), INVALID_ARGUMENT) from None
         if rpc.gives_stream:
             with self._methods.open(rpc.path, origin) as stream:
                 await stream.send(message)
                 stream.end()
-                await _race(_forward(exchange, rpc, stream, timeout), exchange.wait_gone())
+                await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
             return
         answer = await _race(_within(timeout, self._methods.unary(rpc.path, message, origin)), exchange.wait_gone())
         body = write_message(rpc.response, answer).encode()
@@ -104,7 +125,7 @@ class JsonGateway:
         self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None, reader: RequestReader
     ) -> None:
         try:
-            first: bytes | None = encode_message(rpc.request, await reader.next())
+            first: bytes | None = encode_message(rpc.request, await reader.next(), self._is_v2)
         except EOFError:
             first = None
         except JsonError as error:
@@ -113,13 +134,13 @@ class JsonGateway:
             if first is not None:
                 await self._send(stream, first)
             feeding = self._feed(exchange, rpc, stream, reader)
-            await _race(_forward(exchange, rpc, stream, timeout), feeding)
+            await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), feeding)
 
     async def _feed(self, exchange: Exchange, rpc: Rpc, stream: LocalStream, reader: RequestReader) -> None:
         """Pass the requests on as they arrive; return when the client has disconnected."""
         try:
             while True:
-                await self._send(stream, encode_message(rpc.request, await reader.next()))
+                await self._send(stream, encode_message(rpc.request, await reader.next(), self._is_v2))
         except (EOFError, JsonError):
             stream.end()
         except Gone:
@@ -138,7 +159,7 @@ class JsonGateway:
         return message
 
 
-async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: float | None) -> None:
+async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: float | None, *, is_v2: bool) -> None:
     """Write what the handler sends. Raise EtcdError only if nothing was written, not even the handler's headers."""
     is_started = False
     try:
@@ -153,16 +174,16 @@ async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: f
     except TimeoutError:
         if not (is_started or stream.is_started):
             raise _too_late() from None
-        await _end_with(exchange, _too_late(), is_started=is_started)
+        await _end_with(exchange, _too_late(), is_started=is_started, is_v2=is_v2)
     except EtcdError as error:
-        await _end_with(exchange, error, is_started=is_started)
+        await _end_with(exchange, error, is_started=is_started, is_v2=is_v2)
     await exchange.finish()
 
 
-async def _end_with(exchange: Exchange, error: EtcdError, *, is_started: bool) -> None:
+async def _end_with(exchange: Exchange, error: EtcdError, *, is_started: bool, is_v2: bool) -> None:
     if not is_started:
-        await exchange.start(http_status(error.code), [JSON_HEADER])
-    await exchange.write(stream_error_body(error))
+        await exchange.start(http_status(error.code, is_v2=is_v2), [JSON_HEADER])
+    await exchange.write(stream_error_body(error, is_v2=is_v2))
 
 
 async def _within(timeout: float | None, work: Awaitable[Result]) -> Result:
@@ -198,10 +219,6 @@ async def _settle(work: Awaitable[Result]) -> tuple[Result | None, Exception | N
         return await work, None
     except Exception as error:  # passed on to the code that waits for the race
         return None, error
-
-
-async def _refuse(exchange: Exchange, error: EtcdError) -> None:
-    await _respond(exchange, http_status(error.code), [JSON_HEADER], error_body(error))
 
 
 async def _respond(exchange: Exchange, status: int, headers: list[tuple[bytes, bytes]], body: bytes) -> None:

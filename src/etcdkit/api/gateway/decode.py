@@ -42,15 +42,15 @@ _BASE64 = re.compile(r"(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{
 _ALPHABET: Final = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
 
 
-def encode_message(schema: MessageSchema, value: Any) -> bytes:
-    """Return the message's bytes. Raise JsonError."""
+def encode_message(schema: MessageSchema, value: Any, is_v2: bool = False) -> bytes:
+    """Return the message's bytes. Raise JsonError. As grpc-gateway v2, `is_v2` takes more forms of base64."""
     try:
-        return _message(schema, value)
+        return _message(schema, value, is_v2)
     except RecursionError:
         raise JsonError("invalid character '{' exceeded max depth") from None
 
 
-def _message(schema: MessageSchema, value: Any) -> bytes:
+def _message(schema: MessageSchema, value: Any, is_v2: bool) -> bytes:
     if value is None:
         return b""
     if not isinstance(value, dict):
@@ -61,19 +61,19 @@ def _message(schema: MessageSchema, value: Any) -> bytes:
         if field.name not in value:
             given = value.get(field.json_name)
         if given is not None:
-            parts[field.oneof or field.name] = _field(field, given)
+            parts[field.oneof or field.name] = _field(field, given, is_v2)
     return b"".join(parts.values())
 
 
-def _field(field: MessageField, value: Any) -> bytes:
+def _field(field: MessageField, value: Any, is_v2: bool) -> bytes:
     if not field.is_repeated:
-        encoded = _value(field, value)
+        encoded = _value(field, value, is_v2)
         # Proto3 does not write default values.
         is_empty = encoded == (b"" if field.kind in (TEXT, BYTES) else b"\0")
         return b"" if is_empty and not field.oneof and field.kind != MESSAGE else _tagged(field, encoded)
     if not isinstance(value, list):
         raise _cannot(value, "[]json.RawMessage")
-    return b"".join([_tagged(field, _value(field, item)) for item in value])
+    return b"".join([_tagged(field, _value(field, item, is_v2)) for item in value])
 
 
 def _tagged(field: MessageField, encoded: bytes) -> bytes:
@@ -82,16 +82,16 @@ def _tagged(field: MessageField, encoded: bytes) -> bytes:
     return encode_varint(field.number << 3 | _VARINT) + encoded
 
 
-def _value(field: MessageField, value: Any) -> bytes:
+def _value(field: MessageField, value: Any, is_v2: bool) -> bytes:
     """Return the value's bytes without tag and length."""
     kind = field.kind
     if kind == MESSAGE:
         assert field.type_ is not None
-        return _message(field.type_, value)
+        return _message(field.type_, value, is_v2)
     if kind == TEXT:
         return _text(value).encode()
     if kind == BYTES:
-        return _bytes(value)
+        return _bytes(value, is_v2)
     if kind == BOOL:
         if value is not None and not isinstance(value, bool):
             raise _cannot(value, "bool")
@@ -110,10 +110,14 @@ def _text(value: Any, go_type: str = "string") -> str:
     return value.encode("utf-8", "surrogatepass").decode("utf-8", "replace") if not value.isascii() else value
 
 
-def _bytes(value: Any) -> bytes:
+def _bytes(value: Any, is_v2: bool) -> bytes:
     if isinstance(value, list):  # Go accepts these, too
         return bytes([_integer(_OCTET, item) for item in value])
-    return b"" if value is None else decode_base64(_text(value, "[]uint8"))
+    text = _text(value, "[]uint8")
+    if is_v2:  # the alphabet for URLs, and no padding
+        text = text.replace("-", "+").replace("_", "/")
+        text += "" if "=" in text or "\n" in text else "=" * (-len(text) % 4)
+    return decode_base64(text)
 
 
 def _enum(field: MessageField, name: str) -> int:

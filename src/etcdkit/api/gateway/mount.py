@@ -17,9 +17,9 @@ from etcdkit.api.v3.local import LocalMethods
 SOCKET_PREFIXES: Final = (PREFIX.encode(), BETA_PREFIX.encode())
 
 
-def gateway_routes(methods: LocalMethods, *, message_bytes_max: int) -> Sequence[BaseRoute]:
+def gateway_routes(methods: LocalMethods, *, message_bytes_max: int, is_v2: bool = False) -> Sequence[BaseRoute]:
     """Return the routes for a Starlette application."""
-    return [GatewayRoute(JsonGateway(methods, message_bytes_max=message_bytes_max))]
+    return [GatewayRoute(JsonGateway(methods, message_bytes_max=message_bytes_max, is_v2=is_v2))]
 
 
 class GatewayRoute(BaseRoute):

@@ -1,4 +1,4 @@
-"""Errors as grpc-gateway v1 sends them: the gRPC status becomes an HTTP status and a JSON body."""
+"""Errors as grpc-gateway sends them, v1 or v2: the gRPC status becomes an HTTP status and a JSON body."""
 
 from __future__ import annotations
 
@@ -28,22 +28,26 @@ _HTTP: Final = {
     errors.DATA_LOSS: 500,
     errors.UNAUTHENTICATED: 401,
 }
+_HTTP_V2: Final = {**_HTTP, errors.CANCELED: 499}
 
 
-def http_status(code: int) -> int:
-    return _HTTP.get(code, 500)
+def http_status(code: int, *, is_v2: bool = False) -> int:
+    return (_HTTP_V2 if is_v2 else _HTTP).get(code, 500)
 
 
-def error_body(error: EtcdError) -> bytes:
+def error_body(error: EtcdError, *, is_v2: bool = False) -> bytes:
     """Return the body of an error response."""
     text = write_text(error.text)
     if not error.text:
         return f'{{"code":{error.code}}}'.encode()
-    return f'{{"error":{text},"code":{error.code},"message":{text}}}'.encode()
+    repeated = "" if is_v2 else f'"error":{text},'
+    return f'{{{repeated}"code":{error.code},"message":{text}}}'.encode()
 
 
-def stream_error_body(error: EtcdError) -> bytes:
+def stream_error_body(error: EtcdError, *, is_v2: bool = False) -> bytes:
     """Return the last line of a stream that ended with an error."""
+    if is_v2:
+        return b'{"error":' + error_body(error, is_v2=True) + b"}\n"
     status = http_status(error.code)
     name = "Request Timeout" if status == 408 else HTTPStatus(status).phrase
     message = f'"message":{write_text(error.text)},' if error.text else ""

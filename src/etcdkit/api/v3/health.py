@@ -13,15 +13,20 @@ _Response = health_pb2.HealthCheckResponse
 
 
 class HealthApi:
-    """Handlers of Check and Watch. The status is SERVING as long as this member listens."""
+    """Handlers of Check, List and Watch. The status is SERVING as long as this member listens."""
 
     def __init__(self) -> None:
         self.check = unary(health_pb2.HealthCheckRequest.FromString, self._check)
+        self.list = unary(health_pb2.HealthListRequest.FromString, self._list)
 
     def _check(self, call: Call, request: health_pb2.HealthCheckRequest) -> None:
         if request.service:
             raise EtcdError("unknown service", NOT_FOUND)
         call.respond(_Response(status=_Response.SERVING).SerializeToString())
+
+    def _list(self, call: Call, request: health_pb2.HealthListRequest) -> None:
+        statuses = {"": _Response(status=_Response.SERVING)}
+        call.respond(health_pb2.HealthListResponse(statuses=statuses).SerializeToString())
 
     def watch(self, call: Call) -> StreamHandler:
         return _HealthWatch(call)

@@ -44,6 +44,7 @@ class KvApi:
         compactions: CompactionRunner,
         *,
         txn_ops_max: int,
+        checks_sort_order: bool = False,
     ) -> None:
         self._service = service
         self._reads = reads
@@ -51,6 +52,7 @@ class KvApi:
         self._header = header
         self._compactions = compactions
         self._txn_ops_max = txn_ops_max
+        self._checks_sort_order = checks_sort_order
 
     def put(self, call: Call) -> None:
         try:
@@ -64,7 +66,7 @@ class KvApi:
     def range(self, call: Call) -> None:
         try:
             request = _parse_range(call.message)
-            check_range_request(request)
+            check_range_request(request, self._checks_sort_order)
             self._reads.submit_range(self._dispatcher.take_call_id(call), request, auth_info_of(call))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
@@ -82,7 +84,7 @@ class KvApi:
         try:
             body = call.message
             request = _parse_txn(body)
-            plan = check_txn_request(request, self._txn_ops_max)
+            plan = check_txn_request(request, self._txn_ops_max, self._checks_sort_order)
             if is_txn_readonly(plan):
                 call_id = self._dispatcher.take_call_id(call)
                 serializable = is_txn_serializable(plan)

@@ -131,7 +131,7 @@ class RangeStreamApi:
 
 def check_stream_request(request: RangeRequest) -> None:
     """Raise EtcdError if the request is invalid, or cannot be streamed."""
-    check_range_request(request)
+    check_range_request(request, checks_order=True)  # as the only version that has this method
     in_order = request.sort_order == RangeRequest.NONE or (
         request.sort_target == RangeRequest.KEY and request.sort_order == RangeRequest.ASCEND
     )

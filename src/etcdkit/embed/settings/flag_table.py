@@ -9,7 +9,8 @@ The support level of a row says what happens with a value other than the default
 Single values of a WORKS flag that are not supported are refused in `unsupported`.
 
 Rows are in the order of `etcd --help`: the flags of etcd 3.5, those that 3.6 added, and ours. Several rows may set the same
-field of Config: 3.6 dropped the prefix `experimental-` of many names; if both are given, the name without it wins.
+field of Config: 3.6 dropped the prefix `experimental-` of many names; if both are given, the name without it wins,
+or the start is refused (`Behavior.refuses_both_flag_names`).
 
 Each row is one line, however long, so that it reads as a table (therefore the two switches below).
 """
@@ -127,7 +128,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("name", "string", "default", MEMBER, WORKS, "Name of this member, for humans and for --initial-cluster."),
     ServerFlag("data-dir", "string", "", MEMBER, WORKS, "Directory of this member's data; empty means ${name}.etcd."),
     ServerFlag("wal-dir", "string", "", MEMBER, WORKS, "Directory of the write-ahead log, when it is not to be inside the data directory."),
-    ServerFlag("snapshot-count", "uint64", "100000", MEMBER, WORKS, "Applied entries between two snapshots on disk (0: 100000)."),
+    ServerFlag("snapshot-count", "uint64", "100000", MEMBER, WORKS, "Applied entries between two snapshots on disk (0: 100000).", note="10000 in a member that behaves as 3.6 or 3.7."),
     ServerFlag("heartbeat-interval", "uint", "100", MEMBER, WORKS, "Milliseconds between two heartbeats.", "heartbeat_interval_ms"),
     ServerFlag("election-timeout", "uint", "1000", MEMBER, WORKS, "Milliseconds without a leader until an election.", "election_timeout_ms"),
     ServerFlag("initial-election-tick-advance", "bool", "true", MEMBER, WORKS, "Skip most of the first election timeout after a start."),
@@ -158,7 +159,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("initial-cluster-token", "string", "etcd-cluster", CLUSTERING, WORKS, "Keeps clusters with equal URLs apart: it enters every id."),
     ServerFlag("advertise-client-urls", "urls", "http://localhost:2379", CLUSTERING, WORKS, "URLs under which clients reach this member; they are told to clients."),
     ServerFlag("discovery", "string", "", CLUSTERING, WORKS, "URL of a v2 discovery token.", note="`https` believes the authorities of the system; SSL_CERT_FILE names others."),
-    ServerFlag("discovery-fallback", "select", "proxy", CLUSTERING, WORKS, "What to do when the cluster of --discovery is full: 'exit', or 'proxy': be a v2 proxy.", key=NO_KEY, choices=("exit", "proxy")),
+    ServerFlag("discovery-fallback", "select", "proxy", CLUSTERING, WORKS, "What to do when the cluster of --discovery is full: 'exit', or 'proxy': be a v2 proxy.", key=NO_KEY, choices=("exit", "proxy"), note="`exit` with `--behave-as` 3.6 or 3.7."),
     ServerFlag("discovery-proxy", "string", "", CLUSTERING, WORKS, "HTTP proxy towards the discovery service.", note="An `https` service is reached by CONNECT."),
     ServerFlag("discovery-srv", "string", "", CLUSTERING, WORKS, "Domain whose SRV records list the members."),
     ServerFlag("discovery-srv-name", "string", "", CLUSTERING, WORKS, "Suffix of the SRV names that are asked for."),
@@ -195,7 +196,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("cors", "urls-or-star", "*", SECURITY, WORKS, "Origins whose scripts may read our answers (*: all)."),
     ServerFlag("host-whitelist", "strings", "*", SECURITY, WORKS, "Host names under which HTTP clients may address us without TLS (empty or *: any)."),
     # --- Auth
-    ServerFlag("auth-token", "string", "simple", AUTH, WORKS, "Kind of token that users get, with its options: simple or jwt.", note="jwt: sign-method (RS, PS, ES or HS with 256, 384 or 512), pub-key, priv-key, ttl."),
+    ServerFlag("auth-token", "string", "simple", AUTH, WORKS, "Kind of token that users get, with its options: simple or jwt.", note="jwt: sign-method (EdDSA; or RS, PS, ES or HS with 256, 384 or 512), pub-key, priv-key, ttl."),
     ServerFlag("bcrypt-cost", "uint", "10", AUTH, WORKS, "Cost of the hashes of passwords, 4 to 31 (others: 10)."),
     ServerFlag("auth-token-ttl", "uint", "300", AUTH, WORKS, "Seconds for which a token is valid after it was last used (0: 300).", "auth_token_ttl_seconds"),
     # --- Profiling and Monitoring

@@ -62,7 +62,21 @@ def _config_of(parsed: ParsedServerFlags) -> Config:
     changes: dict[str, Any] = {
         BY_NAME[name].config_field: parsed.values[name] for name in names if name not in COMMAND_FLAGS
     }
-    return Config(**changes)
+    config = Config(**changes)
+    # `auto` is not settled here and counts as 3.5. So does it for a new member, the only one that uses discovery.
+    if config.behavior.refuses_both_flag_names:
+        _check_one_name_each(parsed)
+    if "discovery-fallback" not in parsed.values:
+        config = dataclasses.replace(config, discovery_fallback=config.behavior.discovery_fallback)
+    return config
+
+
+def _check_one_name_each(parsed: ParsedServerFlags) -> None:
+    for name in parsed.values:
+        if f"experimental-{name}" in parsed.values:
+            raise ConfigError(
+                f"cannot set --experimental-{name} and --{name} at the same time, please use --{name} only"
+            )
 
 
 def _check_gates_against_flags(parsed: ParsedServerFlags) -> None:

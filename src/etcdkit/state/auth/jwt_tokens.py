@@ -1,7 +1,7 @@
 """JSON Web Tokens: signed, so each member can check them without stored state.
 
     claims     username, revision, exp
-    families   HS (a secret: any bytes), RS, PS and ES (key pairs; with the public key alone a member can only verify)
+    families   HS (a secret: any bytes), RS, PS, ES and EdDSA (key pairs; with only the public key a member verifies)
 
 The algorithm is the configured one, whatever the token names. A token is valid until it expires or until users, roles
 or permissions change: then its auth revision is too old.

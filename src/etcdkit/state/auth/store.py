@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import (
     AuthFailed,
     AuthNotEnabled,
@@ -55,9 +56,17 @@ class AuthStore:
     """Authentication and permissions of the cluster, as this member knows them."""
 
     def __init__(
-        self, backend: BucketStore, tokens: Tokens | None = None, on_switch: Callable[[], None] | None = None
+        self,
+        backend: BucketStore,
+        tokens: Tokens | None = None,
+        on_switch: Callable[[], None] | None = None,
+        behavior: Behavior = V3_5,
     ) -> None:
-        """`on_switch` is called when authentication is turned on or off."""
+        """`on_switch` is called when authentication is turned on or off.
+
+        Members may differ in `behavior`, so it decides only the answers to requests that change nothing.
+        """
+        self._behavior = behavior
         self._records = AuthRecords(backend)
         self._management = AuthManagement(self._records)
         self.tokens = NoTokens() if tokens is None else tokens
@@ -156,7 +165,8 @@ class AuthStore:
 
         AUTHENTICATE may fail on this member only: it changes nothing that is written.
         """
-        if kind not in _FOR_USERS_TOO:
+        is_public = kind == kinds.AUTH_STATUS and self._behavior.is_auth_status_public
+        if kind not in _FOR_USERS_TOO and not is_public:
             self.check_admin(auth_info)
         if kind in _QUESTIONS:
             return self._answer(kind, request, auth_info)
@@ -265,7 +275,10 @@ class AuthStore:
     def _describe_role(self, name: bytes, auth_info: AuthInfo) -> bytes:
         if not self._has_role(auth_info.username, name):
             self.check_admin(auth_info)
-        return rpc_pb2.AuthRoleGetResponse(perm=self._records.get_role(name).keyPermission).SerializeToString()
+        granted = list(self._records.get_role(name).keyPermission)
+        if name == ROOT and self._behavior.shows_root_permission:
+            granted = [auth_pb2.Permission(permType=auth_pb2.Permission.READWRITE, range_end=b"\0")]
+        return rpc_pb2.AuthRoleGetResponse(perm=granted).SerializeToString()
 
     def _has_role(self, username: bytes, role: bytes) -> bool:
         user: auth_pb2.User | None = self._records.find_user(username)

@@ -24,7 +24,7 @@ from etcdkit.state.auth.tokens import NoTokens, SimpleTokens, Tokens
 
 JWT_TTL_SECONDS_DEFAULT: Final = 300.0
 FAMILIES: Final = ("HS", "RS", "PS", "ES")
-METHODS: Final = frozenset(f"{family}{bits}" for family in FAMILIES for bits in (256, 384, 512))
+METHODS: Final = frozenset({"EdDSA", *(f"{family}{bits}" for family in FAMILIES for bits in (256, 384, 512))})
 # Methods that Go's library knows but etcd has no keys for, with the name of Go's type.
 UNSUPPORTED_METHODS: Final = {"none": "*jwt.signingMethodNone"}
 KNOWN_OPTIONS: Final = frozenset({"sign-method", "pub-key", "priv-key", "ttl"})
@@ -47,11 +47,12 @@ def make_tokens(
     clock: Callable[[], float],
     log: logging.Logger,
     wall_seconds: Callable[[], float] = time.time,
+    index_lag: int = 0,
 ) -> Tokens:
     """Return the tokens that --auth-token describes. Raise TokenOptionsError."""
     kind, options = _split(text, log)
     if kind == "simple":
-        return SimpleTokens(clock=clock, choose=secrets.choice, ttl_seconds=ttl_seconds)
+        return SimpleTokens(clock=clock, choose=secrets.choice, ttl_seconds=ttl_seconds, index_lag=index_lag)
     if kind == "jwt":
         return _make_jwt(options, wall_seconds, log)
     if not kind:
@@ -125,9 +126,8 @@ def _load_keys(method: str, private: bytes, public: bytes) -> tuple[Any, Any]:
         return private, private
     if not (private or public):
         raise TokenOptionsError("auth: missing key data")
-    is_elliptic = method.startswith("ES")
-    signing_key = _load_private(_find_pem(private), is_elliptic=is_elliptic) if private else None
-    verifying_key = _load_public(_find_pem(public), is_elliptic=is_elliptic) if public else None
+    signing_key = _load_private(_find_pem(private), method) if private else None
+    verifying_key = _load_public(_find_pem(public), method) if public else None
     if signing_key is None:
         return None, verifying_key
     if verifying_key is not None and signing_key.public_key() != verifying_key:
@@ -140,23 +140,18 @@ def _find_pem(content: bytes) -> bytes:
     return normalize_pem(content) or normalize_pem(content[max(content.find(b"-----BEGIN"), 0) :])
 
 
-def _load_private(pem: bytes, *, is_elliptic: bool) -> Any:
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
-    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
+def _load_private(pem: bytes, method: str) -> Any:
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
     try:
         key = load_pem_private_key(pem, None)
     except (ValueError, TypeError) as error:
         raise TokenOptionsError(NO_PEM) from error
-    if not isinstance(key, EllipticCurvePrivateKey if is_elliptic else RSAPrivateKey):
-        raise TokenOptionsError(f"key is not a valid {_family(is_elliptic=is_elliptic)} private key")
+    _check_family(key.public_key(), method, "private")
     return key
 
 
-def _load_public(pem: bytes, *, is_elliptic: bool) -> Any:
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
-    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
+def _load_public(pem: bytes, method: str) -> Any:
     from cryptography.hazmat.primitives.serialization import load_pem_public_key
     from cryptography.x509 import load_pem_x509_certificate
 
@@ -165,10 +160,18 @@ def _load_public(pem: bytes, *, is_elliptic: bool) -> Any:
         key = load_pem_x509_certificate(pem).public_key() if is_certificate else load_pem_public_key(pem)
     except ValueError as error:
         raise TokenOptionsError(NO_PEM) from error
-    if not isinstance(key, EllipticCurvePublicKey if is_elliptic else RSAPublicKey):
-        raise TokenOptionsError(f"key is not a valid {_family(is_elliptic=is_elliptic)} public key")
+    _check_family(key, method, "public")
     return key
 
 
-def _family(*, is_elliptic: bool) -> str:
-    return "ECDSA" if is_elliptic else "RSA"
+def _check_family(public_key: object, method: str, half: str) -> None:
+    """Raise TokenOptionsError if the key is not one for the method; `half` says which file it came from."""
+    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+
+    families: dict[str, tuple[str, type]] = {
+        "ES": ("ECDSA", ec.EllipticCurvePublicKey),
+        "Ed": ("Ed25519", ed25519.Ed25519PublicKey),
+    }
+    family, key_type = families.get(method[:2], ("RSA", rsa.RSAPublicKey))
+    if not isinstance(public_key, key_type):
+        raise TokenOptionsError(f"key is not a valid {family} {half} key")

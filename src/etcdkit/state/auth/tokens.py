@@ -5,7 +5,7 @@
     valid for   300 s (--auth-token-ttl) since they were last used
 
 The index tells a member that has not applied that entry yet that the token may still be valid. It is not secret, and is
-not compared: 3.5.1 writes the index of the entry, later versions the one before.
+not compared here. Go's members compare it: 3.5.1 with the index of the entry, later versions with the one before.
 
 Upstream: server/auth/simple_token.go.
 """
@@ -87,8 +87,10 @@ class SimpleTokens:
         clock: Callable[[], float],
         choose: Callable[[str], str],
         ttl_seconds: float = TTL_SECONDS_DEFAULT,
+        index_lag: int = 0,
     ) -> None:
-        """`choose` returns one letter of a text; the choice must not be predictable."""
+        """`choose` returns one letter of a text; the choice must not be predictable. `index_lag`: see Behavior."""
+        self._index_lag = index_lag
         self._clock = clock
         self._choose = choose
         self._ttl_seconds = ttl_seconds if ttl_seconds > 0 else TTL_SECONDS_DEFAULT
@@ -106,7 +108,7 @@ class SimpleTokens:
         if now >= self._sweep_at:
             self._sweep(now)
         self._by_prefix[prefix] = _Simple(AuthInfo(username, revision), now + self._ttl_seconds)
-        return b"%s.%d" % (prefix, index)
+        return b"%s.%d" % (prefix, index - self._index_lag)
 
     def _sweep(self, now: float) -> None:
         """Remove expired tokens, once per TTL, so that they do not accumulate."""
@@ -132,7 +134,7 @@ class SimpleTokens:
         prefix, _, index = token.partition(b".")
         if prefix in self._by_prefix or not index.isdigit() or len(index) > INDEX_DIGITS_MAX:
             return 0
-        return int(index)
+        return int(index) + self._index_lag
 
     def forget_user(self, username: bytes) -> None:
         kept = self._by_prefix

@@ -31,12 +31,14 @@ SORT_ORDERS: Final = range(RangeRequest.NONE, RangeRequest.DESCEND + 1)
 SORT_TARGETS: Final = range(RangeRequest.KEY, RangeRequest.VALUE + 1)
 
 
-def check_range_request(request: RangeRequest) -> None:
-    """Refuse a range without key, or with an unknown sort target."""
+def check_range_request(request: RangeRequest, checks_order: bool = False) -> None:
+    """Refuse a range without key, or with an unknown sort target; with `checks_order`, an unknown sort order too."""
     if not request.key:
         raise EmptyKey
     # In 3.5 an unknown order means unsorted, whatever the target. An unknown target with a known order makes 3.5.1
     # panic (etcd issue 13554); 3.6 refuses both.
+    if checks_order and request.sort_order not in SORT_ORDERS:
+        raise InvalidSortOption
     if request.sort_target not in SORT_TARGETS and request.sort_order in SORT_ORDERS:
         raise InvalidSortOption
 
@@ -57,20 +59,20 @@ def check_delete_request(request: DeleteRangeRequest) -> None:
         raise EmptyKey
 
 
-def check_txn_request(request: TxnRequest, max_ops: int) -> TxnPlan:
+def check_txn_request(request: TxnRequest, max_ops: int, checks_order: bool = False) -> TxnPlan:
     """Refuse a transaction that is too large, has an invalid operation, or puts a key twice. Return it parsed."""
     plan = read_request(request)
-    _check_operations(plan, max_ops)
+    _check_operations(plan, max_ops, checks_order)
     _check_duplicates(plan.success)
     _check_duplicates(plan.failure)
     return plan
 
 
-def _check_operations(root: TxnPlan, max_ops: int) -> None:
+def _check_operations(root: TxnPlan, max_ops: int, checks_order: bool) -> None:
     """Check all levels, depth first as etcd does. Without recursion, because the client decides the depth."""
     if root.is_flat:
         for op in _enter(root, max_ops)[0]:
-            _check_operation(op)
+            _check_operation(op, checks_order)
         return
     stack: list[tuple[Iterator[Op], int]] = [_enter(root, max_ops)]
     while stack:
@@ -80,7 +82,7 @@ def _check_operations(root: TxnPlan, max_ops: int) -> None:
                 op.request = read_nested(op.request)
                 stack.append(_enter(op.request, budget))
                 break
-            _check_operation(op)
+            _check_operation(op, checks_order)
         else:
             stack.pop()
 
@@ -96,11 +98,11 @@ def _enter(plan: TxnPlan, budget: int) -> tuple[Iterator[Op], int]:
     return chain(plan.success, plan.failure), budget - ops
 
 
-def _check_operation(op: Op) -> None:
+def _check_operation(op: Op, checks_order: bool) -> None:
     if op.kind == PUT:
         check_put_request(op.request)
     elif op.kind == RANGE:
-        check_range_request(op.request)
+        check_range_request(op.request, checks_order)
     elif op.kind == DELETE_RANGE:
         check_delete_request(op.request)
     else:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from etcdkit.base.log import silent_logger
@@ -44,7 +44,7 @@ def test_simple_and_none() -> None:
         ("jwt,a", INVALID),
         ("jwt,ttl=1m,ttl=2m", INVALID),
         ("jwt,sign-method=RS257", INVALID),
-        ("jwt,sign-method=EdDSA", INVALID),
+        ("jwt,sign-method=EdDSA", "auth: missing key data"),
         ("jwt,sign-method=HS256,ttl=soon", INVALID),
         ("jwt,sign-method=RS256,priv-key=/nowhere", INVALID),
         ("other", INVALID),
@@ -98,6 +98,26 @@ def test_with_a_public_key_one_can_only_verify(tmp_path: Path) -> None:
         make(f"jwt,sign-method=RS256,pub-key={public},priv-key={other}")
     with pytest.raises(TokenOptionsError, match="not a valid ECDSA"):
         make(f"jwt,sign-method=ES256,pub-key={public}")
+
+
+def test_tokens_of_eddsa(tmp_path):
+    key = ed25519.Ed25519PrivateKey.generate()
+    other, public = write_keys(tmp_path, ec.generate_private_key(ec.SECP256R1()), "a")
+    private = tmp_path / "ed.key"
+    private.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+    public.write_bytes(key.public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo))
+    token = make(f"jwt,sign-method=EdDSA,priv-key={private}").assign(b"u", 5, b"", 1)
+
+    assert make(f"jwt,sign-method=EdDSA,pub-key={public}").find(token, 5).username == b"u"
+    with pytest.raises(TokenOptionsError, match="key is not a valid Ed25519 private key"):
+        make(f"jwt,sign-method=EdDSA,priv-key={other}")
+
+
+def test_a_token_that_names_the_entry_before_its_own_is_awaited_until_its_own():
+    issuer, other = (make_tokens("simple", ttl_seconds=9, clock=float, log=silent_logger(), index_lag=1) for _ in "ab")
+    token = issuer.assign(b"u", 5, b"letters", 8)
+
+    assert (token, other.pending_index(token)) == (b"letters.7", 8)
 
 
 def test_the_secret_of_hs_may_be_any_file(tmp_path):

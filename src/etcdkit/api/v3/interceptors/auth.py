@@ -34,7 +34,7 @@ from etcdkit.transport.grpc.call import Call
 # The permission that a method requires before its handler runs.
 LOG_IN: Final = 1
 ROOT: Final = 2
-# Requires root, too, but upstream's Maintenance service does not translate its errors to gRPC codes.
+# Requires root, too, but the Maintenance service of 3.5 does not translate its errors to gRPC codes.
 ROOT_UNTRANSLATED: Final = 3
 
 ALARM_PATH: Final = b"/etcdserverpb.Maintenance/Alarm"
@@ -86,12 +86,14 @@ class AuthInterceptor:
         progress: RaftStatus,
         reader: CommittedEntries,
         tasks: TaskOwner,
+        translates_errors: bool = False,
     ) -> None:
         self._auth = auth
         self._authenticator = authenticator
         self._progress = progress
         self._reader = reader
         self._tasks = tasks
+        self._translates_errors = translates_errors
 
     @property
     def is_needed(self) -> bool:
@@ -168,7 +170,7 @@ class AuthInterceptor:
             elif not auth_info.revision:
                 raise UserEmpty
         except EtcdError as error:
-            if rule == ROOT_UNTRANSLATED and type(error) in UNTRANSLATED:
+            if rule == ROOT_UNTRANSLATED and not self._translates_errors and type(error) in UNTRANSLATED:
                 raise EtcdError(UNTRANSLATED[type(error)]) from None
             raise
 

@@ -44,7 +44,9 @@ class Interceptors:
         raft: RaftNode,
         auth: AuthInterceptor | None = None,
         replay: LogReplay | None = None,
+        not_capable_code: int = NotCapable.code,
     ) -> None:
+        self._not_capable_code = not_capable_code
         self._replay = replay
         self._raft = raft
         self._auth = auth
@@ -88,9 +90,9 @@ class Interceptors:
 
     def _handle(self, path: bytes, handler: Handler, call: Call) -> None:
         if self._is_replaying:
-            call.fail(NotCapable.code, NotCapable.text)
+            call.fail(self._not_capable_code, NotCapable.text)
         elif self._raft.is_learner and not _is_for_learners(path, call):
-            call.fail(NotSupportedForLearner.code, NotSupportedForLearner.text)
+            call.fail(self._not_capable_code, NotSupportedForLearner.text)
         elif not self._raft.leader_id and call.metadata(b"hasleader") == b"true":
             call.fail(NoLeader.code, NoLeader.text)
         else:
@@ -98,9 +100,9 @@ class Interceptors:
 
     def _open_stream(self, path: bytes, handler: Handler, call: Call) -> Any:
         if self._is_replaying:
-            raise NotCapable
+            raise NotCapable(code=self._not_capable_code)
         if self._raft.is_learner and path != SNAPSHOT_PATH:
-            raise NotSupportedForLearner
+            raise NotSupportedForLearner(code=self._not_capable_code)
         return handler(call)  # streams check for a leader themselves, also later
 
 
