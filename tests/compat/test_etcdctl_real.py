@@ -58,6 +58,10 @@ def real() -> list[str]:
     return [str(reference_binary("etcdctl"))]
 
 
+# Flags of etcdctl 3.6 and 3.7; test_outputs_of_versions_real.py compares them with those.
+NEWER_FLAGS: Final = b"auth-jwt-token|max-(request|recv)-bytes|(min|max)-(create|mod)-rev|stream|range"
+
+
 def run(command: Sequence[str], line: Line, endpoint: str | None) -> Outcome:
     prefix = [f"--endpoints={endpoint}"] if endpoint else []
     if endpoint and not line.env:  # which may set the same, or API 2
@@ -94,13 +98,15 @@ def level_help(page: bytes) -> bytes:
     """Keep the layout of a help page: headings, names, flags, defaults and the tab stops between them."""
     kept = []
     in_description = False
+    newer_flags = NEWER_FLAGS + (b"|consistency" if page.startswith(b"NAME:\n\tmember list ") else b"")
     # The root's list of commands is left out: not all of etcdctl's are ours yet.
     start = (b"DESCRIPTION:", b"COMMANDS:") if page.startswith(b"NAME:\n\tetcdctl -") else (b"DESCRIPTION:",)
     for line in page.split(b"\n"):
         in_description = line in start or (in_description and line != b"OPTIONS:")
         flag = re.match(rb"  (-\w, |    )--[^\t]+\t+", line)
         command = re.match(rb"\t[a-z][a-z -]*\t+", line) or re.match(rb"\t.*? - ", line)
-        if not in_description and not line.startswith(b"      --max-request-bytes="):  # a flag of etcdctl 3.6
+        is_newer = re.match(rb"      --(%b)[=[]" % newer_flags, line)
+        if not in_description and not is_newer:
             kept.append((flag or command or [line])[0])
     return b"\n".join(kept)
 
@@ -545,8 +551,8 @@ def seeded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
 def check_equal(line: Line, endpoint: str | None) -> None:
     expected = run(real(), line, endpoint)
     actual = run(OURS, line, endpoint)
-    if "__complete" in line.text:  # a flag of etcdctl 3.6
-        actual = actual._replace(out=actual.out.replace(b"--max-request-bytes\n", b""))
+    if "__complete" in line.text:
+        actual = actual._replace(out=re.sub(rb"--(%b)\n" % NEWER_FLAGS, b"", actual.out))
     # In full: what differs is often at the end of a long line.
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 

@@ -25,7 +25,9 @@ OURS: Final = (sys.executable, "-m", "etcdkit.cli.etcdutl.main")
 OURS_CTL: Final = (sys.executable, "-m", "etcdkit.cli.etcdctl.main")
 
 # Of the later 3.5, and ours.
-NEWER_FLAGS: Final = b"apply-uncertain|bump-revision|from-wal-dir|history|mark-compacted|initial-memory-map-size"
+NEWER_FLAGS: Final = (
+    b"apply-uncertain|bump-revision|from-wal-dir|history|mark-compacted|initial-memory-map-size|timeout"
+)
 
 M0: Final = "http://127.0.0.1:1"
 THREE: Final = f"m0={M0},m1=http://127.0.0.1:2,m2=http://127.0.0.1:3,m2=http://127.0.0.1:4"
@@ -179,7 +181,7 @@ class Outcome:
 
 def level(output: bytes) -> bytes:
     output = re.sub(rb"(?m)^\d{4}-\d\d-\d\dT[0-9:]+(Z|[+-][0-9:]+)\t", b"TIME\t", output)
-    output = re.sub(rb"(?m)^--(at|revision)\n", b"", output)  # Ours alone, in a list of flags to complete.
+    output = re.sub(rb"(?m)^--(at|revision|timeout)\n", b"", output)  # Not of 3.5, in a list of flags to complete.
     output = re.sub(rb', "stack": "[^"]*"', b"", output)
     output = re.sub(rb"This directory is for a new cluster of ONE member(.*\n){4}", b"", output)
     output = re.sub(rb'"took": [0-9.e-]+', b'"took": TOOK', output)
@@ -192,8 +194,8 @@ def level_help(page: bytes) -> bytes:
     kept = []
     for line in page.split(b"\n"):
         if re.match(
-            rb"  (completion|check|hashkv|migrate|export-data-dir|save|verify|ls|get|diff) |      --(at|revision|%b) "
-            % NEWER_FLAGS,
+            rb"  (completion|check|hashkv|migrate|export-data-dir|save|verify|ls|get|diff|usage) "
+            rb"|      --(at|revision|%b) " % NEWER_FLAGS,
             line,
         ):
             continue

@@ -32,6 +32,7 @@ ELSEWHERE = {
     "etcdctl downgrade cancel": "new in etcd 3.6, compared by `make newer`",
     "etcdctl dashboard": "etcd has none",
     "etcdctl make-mirror": "test_mirror_real.py",
+    "etcdctl options": "new in etcd 3.7: test_outputs_of_versions_real.py",
     "etcdctl snapshot restore": "compared together with `etcdutl`",
     "etcdctl usage": "etcd has none",
     "etcdutl backup": "test_etcdutl_directories_real.py",

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import GoError
+from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
@@ -32,6 +33,9 @@ VARIABLE_PREFIX: Final = "ETCDCTL_"
 DIAL_SECONDS_UNLIMITED: Final = 20.0
 # As in etcd's client: larger requests are refused without being sent.
 REQUEST_BYTES_DEFAULT: Final = 2 * 1024 * 1024
+RESPONSE_BYTES_MAX: Final = 2**31 - 1
+# --debug shows these only if they are set, so that its lines stay the same for scripts.
+RARE_FLAGS: Final = ("auth-jwt-token", "max-recv-bytes")
 
 
 def variable_of(flag_name: str) -> str:
@@ -44,6 +48,7 @@ class Session:
     def __init__(self, flags: ParsedFlags, environment: Mapping[str, str]) -> None:
         self.flags = flags
         self.environment = environment
+        self.behavior = read_behavior(environment)
         # Variables with the same prefix that the command reads itself.
         self.own_variables: tuple[str, ...] = ()
         self._settled = False
@@ -182,7 +187,7 @@ class Session:
             if self.format not in FORMATS:
                 raise Exit(BAD_FEATURE, "unsupported output format")
 
-            self._printer = make_printer(self.format, sys.stdout.buffer, hex_wanted=self.hex)
+            self._printer = make_printer(self.format, sys.stdout.buffer, hex_wanted=self.hex, behavior=self.behavior)
         return self._printer
 
     def print_error(self, text: str) -> None:
@@ -220,6 +225,8 @@ class Session:
                 user=user,
                 password=password,
                 request_bytes_max=self.flags.integer("max-request-bytes") or REQUEST_BYTES_DEFAULT,
+                response_bytes_max=min(max(self.flags.integer("max-recv-bytes"), 0), RESPONSE_BYTES_MAX),
+                token=self._token(side),
                 report=None if is_quiet else _Reporter(self, named or first, iso_time=iso_time),
             )
         except (EtcdError, ValueError) as error:
@@ -248,7 +255,7 @@ class Session:
             name: text for name, text in self.environment.items() if name.startswith(VARIABLE_PREFIX)
         }
         for name, text in from_environment.items():
-            if name in used or name in self.own_variables:
+            if name in used or name in self.own_variables or name == BEHAVE_AS_VARIABLE:
                 continue
             from etcdkit.cli.common.zap import log_line
 
@@ -275,6 +282,8 @@ class Session:
     def _print_settings(self) -> None:
         lines = []
         for flag in GLOBAL_FLAGS:
+            if flag.name in RARE_FLAGS and not self.flags.is_given(flag.name):
+                continue
             value = self.flags.value(flag.name)
             if isinstance(value, bool):
                 shown = "true" if value else "false"
@@ -289,9 +298,16 @@ class Session:
             lines.append(f"{variable_of(flag.name)}={shown}\n")
         self.print_error("".join(lines))
 
+    def _token(self, side: str) -> bytes:
+        """Return --auth-jwt-token. It is not sent to the destination of a mirror, which is another cluster."""
+        token = "" if side else self.flags.string("auth-jwt-token")
+        if not (token.isascii() and token.isprintable()) or " " in token:
+            raise Exit(BAD_ARGS, "--auth-jwt-token has white space or a character that no token has")
+        return token.encode()
+
     def _credentials(self, side: str = "") -> tuple[bytes, bytes]:
         user, password = self.flags.string(side + "user"), self.flags.string(side + "password")
-        if not user:
+        if not user or self._token(side):  # As in etcdctl, a token wins.
             return b"", b""
         if not password:
             user, colon, password = user.partition(":")

@@ -1,6 +1,6 @@
 """The table of etcdctl's commands and flags, in the order in which cobra suggests them.
 
-Names, shorthands, defaults and argument notations are those of etcdctl 3.5; the descriptions are our own.
+Names, shorthands, defaults and argument notations are those of etcdctl; the descriptions are our own.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
 HELP_FLAG_SHORTHAND: Final = "h"
 
 GLOBAL_FLAGS: Final = (
+    CommandFlag("auth-jwt-token", STRING, "", "token to authenticate with, instead of --user"),
     CommandFlag("cacert", STRING, "", "CA bundle (file) that the servers' certificates are verified with"),
     CommandFlag("cert", STRING, "", "client certificate (file)"),
     CommandFlag("command-timeout", DURATION, "5s", "how long a short command may take, without dialling"),
@@ -33,23 +34,33 @@ GLOBAL_FLAGS: Final = (
     CommandFlag("keepalive-time", DURATION, "2s", "silence after which a server is pinged, at least 10s (0: never)"),
     CommandFlag("keepalive-timeout", DURATION, "6s", "how long to wait for the answer to a ping"),
     CommandFlag("key", STRING, "", "key of the client certificate (file)"),
+    CommandFlag("max-recv-bytes", INT, "0", "largest response that is accepted (0: 2 GiB)"),
     CommandFlag("max-request-bytes", INT, "0", "largest request that is sent (0: 2 MiB)"),
     CommandFlag("password", STRING, "", "password of --user, which then must not carry one"),
     CommandFlag("user", STRING, "", "user[:password]; asks for the password when it is missing"),
     CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
 )
 
+CONSISTENCY_FLAG: Final = CommandFlag(
+    "consistency", STRING, "l", "l: linearizable, s: serializable (answered by one member alone)"
+)
+
 GET_FLAGS: Final = (
-    CommandFlag("consistency", STRING, "l", "l: linearizable, s: serializable (answered by one member alone)"),
+    CONSISTENCY_FLAG,
     CommandFlag("count-only", BOOL, "false", "only count"),
     CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
     CommandFlag("keys-only", BOOL, "false", "keys without values"),
     CommandFlag("limit", INT, "0", "most results wanted (0: all)"),
+    CommandFlag("max-create-rev", INT, "0", "only keys created at or before this revision"),
+    CommandFlag("max-mod-rev", INT, "0", "only keys last changed at or before this revision"),
+    CommandFlag("min-create-rev", INT, "0", "only keys created at or after this revision"),
+    CommandFlag("min-mod-rev", INT, "0", "only keys last changed at or after this revision"),
     CommandFlag("order", STRING, "", "ASCEND or DESCEND"),
     CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
     CommandFlag("print-value-only", BOOL, "false", "values without keys (simple format only)"),
     CommandFlag("rev", INT, "0", "read as of this revision (0: now)"),
     CommandFlag("sort-by", STRING, "", "CREATE, KEY, MODIFY, VALUE or VERSION"),
+    CommandFlag("stream", BOOL, "false", "let the member send the range in parts (etcdkit, or etcd from 3.7 on)"),
 )
 
 PUT_FLAGS: Final = (
@@ -63,6 +74,7 @@ DEL_FLAGS: Final = (
     CommandFlag("from-key", BOOL, "false", "all keys from the given one on"),
     CommandFlag("prefix", BOOL, "false", "all keys that begin with the given one"),
     CommandFlag("prev-kv", BOOL, "false", "print what was deleted"),
+    CommandFlag("range", BOOL, "false", "delete up to range_end without the pause of etcdctl 3.6 and later"),
 )
 
 WATCH_FLAGS: Final = (
@@ -138,7 +150,7 @@ ENDPOINT: Final = Command(
             "",
             "Shows version, size and Raft state of each endpoint",
             details="The simple format lists: endpoint, member id, version, database size, leader?, learner?,\n"
-            "Raft term, Raft index, Raft applied index, errors.",
+            "Raft term, Raft index, Raft applied index, errors. ETCDCTL_BEHAVE_AS=3.6 adds more columns.",
             module="endpoint",
             function="run_status",
         ),
@@ -183,6 +195,7 @@ MEMBER: Final = Command(
             "",
             "Lists all members",
             details="The simple format lists: id, status, name, peer URLs, client URLs, learner?.",
+            flags=(CONSISTENCY_FLAG,),
             module="member",
             function="run_list",
         ),
@@ -289,6 +302,7 @@ ROOT: Final = Command(
         CHECK,
         completion_command("etcdctl"),
         DOWNGRADE,
+        Command("options", "", "Lists the flags that every command takes", module="options"),
         Command(
             "dashboard",
             "[options]",

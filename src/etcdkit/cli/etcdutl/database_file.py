@@ -8,8 +8,30 @@ from __future__ import annotations
 
 import os
 import shlex
+from typing import Final
 
 from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.lock_wait import wait_unlocked
+
+# The exit code of etcd's own tool if it cannot open a database: it panics.
+PANICKED: Final = 2
+
+
+def wait_closed(path: str, seconds_max: float | None) -> None:
+    """Wait until no member uses this database file or data directory; with None, do not wait."""
+    if seconds_max is None:
+        return
+    places = (os.path.join(path, "member", "store", "lock"), os.path.join(path, "member", "snap", "db"), path)
+    try:
+        for lock in filter(os.path.isfile, places):
+            wait_unlocked(lock, on_wait=lambda: None, seconds_max=seconds_max)
+    except OSError as error:
+        raise open_failure(error) from None
+
+
+def open_failure(error: OSError) -> Exit:
+    reason = f"open {error.filename}: {error.strerror.lower()}" if error.strerror else str(error)
+    return Exit(PANICKED, f"failed to open database: {reason}")
 
 
 def check_exists(path: str) -> None:

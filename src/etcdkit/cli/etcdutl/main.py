@@ -11,12 +11,13 @@ import sys
 from importlib import import_module
 from typing import Protocol, cast
 
+from etcdkit.cli.common.behave_as import read_behavior
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.output import die_of_closed_output
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
-from etcdkit.cli.etcdutl.table import ROOT, ROOT_FLAGS, WRITE_OUT, flags_of
+from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, ROOT, ROOT_FLAGS, flags_of
 
 
 class _Runner(Protocol):
@@ -41,7 +42,7 @@ def run(words: list[str]) -> int:
     if words and words[0].startswith("__complete"):
         from etcdkit.cli.common.completion import print_choices
 
-        print_choices(ROOT, lambda path: [WRITE_OUT], words)
+        print_choices(ROOT, lambda path: GLOBAL_FLAGS, words)
         return OK
     try:
         found = find(ROOT, ROOT_FLAGS, words)
@@ -63,7 +64,7 @@ def run(words: list[str]) -> int:
         raise Exit(ERROR, str(error)) from None
     module = import_module(f"etcdkit.cli.etcdutl.command.{command.module}")
     runner = cast(_Runner, getattr(module, command.function))
-    runner(OfflineSession(flags))
+    runner(OfflineSession(flags, read_behavior(os.environ)))
     return OK
 
 

@@ -1,6 +1,6 @@
 """The table of etcdutl's commands and flags.
 
-Names, defaults and argument notations are those of etcdutl 3.5; the descriptions are our own.
+Names, defaults and argument notations are those of etcdutl; the descriptions are our own.
 """
 
 from __future__ import annotations
@@ -8,15 +8,16 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.cli.common.completion_command import completion_command
-from etcdkit.cli.common.flags import BOOL, STRING, CommandFlag, FlagSet
+from etcdkit.cli.common.flags import BOOL, DURATION, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
 from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS
 from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
 from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR
 
-WRITE_OUT: Final = CommandFlag(
-    "write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", shorthand="w"
+GLOBAL_FLAGS: Final = (
+    CommandFlag("timeout", DURATION, "0s", "how long defrag, hashkv and migrate wait for a lock (0: no limit)"),
+    CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
 )
 
 SNAPSHOT: Final = Command(
@@ -85,12 +86,12 @@ def own_flags(path: list[Command]) -> list[CommandFlag]:
     """Return only the flags of the last command, including `--help`; for the root these are all."""
     command = path[-1]
     flags = [*command.flags, CommandFlag("help", BOOL, "false", f"help for {command.name}", shorthand="h")]
-    return [*flags, WRITE_OUT] if len(path) == 1 else flags
+    return [*flags, *GLOBAL_FLAGS] if len(path) == 1 else flags
 
 
 def flags_of(path: list[Command]) -> list[CommandFlag]:
     """Return all flags of a command."""
-    return own_flags(path) if len(path) == 1 else [*own_flags(path), WRITE_OUT]
+    return own_flags(path) if len(path) == 1 else [*own_flags(path), *GLOBAL_FLAGS]
 
 
 # The flags known before the command is found: enough to separate flags from commands.

@@ -6,6 +6,7 @@ import io
 
 import pytest
 
+from etcdkit.base.behavior import V3_5
 from etcdkit.cli.common.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.lines import split_line
@@ -38,7 +39,7 @@ def test_lines_are_split_at_blanks_and_quotes(line: str, words: list[str]) -> No
 def test_only_gos_white_space_is_trimmed_from_a_line(monkeypatch: pytest.MonkeyPatch) -> None:
     """U+001F is white space for Python alone."""
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO("\u3000del a\x1f\r\n\xa0\ndel b\n".encode())))
-    assert _read_operations() == [rpc.DeleteRangeRequest(key=b"a\x1f")]
+    assert _read_operations(V3_5) == [rpc.DeleteRangeRequest(key=b"a\x1f")]
 
 
 def test_a_bad_escape_ends_the_program() -> None:

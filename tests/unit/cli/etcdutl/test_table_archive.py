@@ -8,7 +8,7 @@ from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS
 
 def test_names_stay_apart_from_those_of_etcdutl() -> None:
     names = [command.name for command in SNAPSHOT.children]
-    assert len(names) == len(set(names)) == 3 + len(ARCHIVE_COMMANDS)
+    assert len(names) == len(set(names)) == 4 + len(ARCHIVE_COMMANDS)
     for typed, meant in (("re", "restore"), ("st", "status"), ("sa", "save")):
         found = SNAPSHOT.find_child(typed)
         assert found is not None and found.name == meant

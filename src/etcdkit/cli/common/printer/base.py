@@ -9,6 +9,7 @@ import os
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 
 if TYPE_CHECKING:
@@ -54,13 +55,14 @@ class EndpointHash:
 class SnapshotStatus:
     """The content of a snapshot file in numbers."""
 
-    __slots__ = ("hash", "revision", "total_keys", "total_bytes")
+    __slots__ = ("hash", "revision", "total_keys", "total_bytes", "version")
 
-    def __init__(self, *, hash_: int, revision: int, total_keys: int, total_bytes: int) -> None:
+    def __init__(self, *, hash_: int, revision: int, total_keys: int, total_bytes: int, version: str = "") -> None:
         self.hash = hash_
         self.revision = revision
         self.total_keys = total_keys
         self.total_bytes = total_bytes
+        self.version = version  # the storage version; empty before 3.6
 
 
 class Printer:
@@ -68,8 +70,9 @@ class Printer:
 
     name: ClassVar[str]
 
-    def __init__(self, out: BinaryIO, *, hex_wanted: bool) -> None:
+    def __init__(self, out: BinaryIO, *, hex_wanted: bool, behavior: Behavior = V3_5) -> None:
         self._out = out
+        self.behavior = behavior
         self._hex = hex_wanted
         self.value_only = False
 

@@ -4,29 +4,30 @@ from __future__ import annotations
 
 from typing import BinaryIO, Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.cli.common.printer.base import Printer
 
 FORMATS: Final = ("simple", "json", "fields", "table", "protobuf")
 
 
-def make_printer(name: str, out: BinaryIO, *, hex_wanted: bool) -> Printer:
+def make_printer(name: str, out: BinaryIO, *, hex_wanted: bool, behavior: Behavior = V3_5) -> Printer:
     """Return the printer for the format `name` (one of FORMATS)."""
     if name == "simple":
         from etcdkit.cli.common.printer.simple import SimplePrinter
 
-        return SimplePrinter(out, hex_wanted=hex_wanted)
+        return SimplePrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "json":
         from etcdkit.cli.common.printer.json import JsonPrinter
 
-        return JsonPrinter(out, hex_wanted=hex_wanted)
+        return JsonPrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "fields":
         from etcdkit.cli.common.printer.fields import FieldsPrinter
 
-        return FieldsPrinter(out, hex_wanted=hex_wanted)
+        return FieldsPrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     if name == "table":
         from etcdkit.cli.common.printer.table import TablePrinter
 
-        return TablePrinter(out, hex_wanted=hex_wanted)
+        return TablePrinter(out, hex_wanted=hex_wanted, behavior=behavior)
     from etcdkit.cli.common.printer.protobuf import ProtobufPrinter
 
-    return ProtobufPrinter(out, hex_wanted=hex_wanted)
+    return ProtobufPrinter(out, hex_wanted=hex_wanted, behavior=behavior)

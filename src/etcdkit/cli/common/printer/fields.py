@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 
 PERMISSION_NAMES: Final = ("READ", "WRITE", "READWRITE")
+LEASE_FORMAT: Final = "016x"
 
 
 class FieldsPrinter(Printer):
@@ -64,7 +65,7 @@ class FieldsPrinter(Printer):
 
     def lease_grant(self, response: rpc.LeaseGrantResponse) -> None:
         self._header(response.header)
-        self._field("ID", response.ID)
+        self._id("ID", response.ID, LEASE_FORMAT)
         self._field("TTL", response.TTL)
 
     def lease_revoke(self, lease_id: int, response: rpc.LeaseRevokeResponse) -> None:
@@ -72,26 +73,26 @@ class FieldsPrinter(Printer):
 
     def lease_keep_alive(self, response: rpc.LeaseKeepAliveResponse) -> None:
         self._header(response.header)
-        self._field("ID", response.ID)
+        self._id("ID", response.ID, LEASE_FORMAT)
         self._field("TTL", response.TTL)
 
     def lease_time_to_live(self, response: rpc.LeaseTimeToLiveResponse, *, with_keys: bool) -> None:
         self._header(response.header)
-        self._field("ID", response.ID)
+        self._id("ID", response.ID, LEASE_FORMAT)
         self._field("TTL", response.TTL)
         self._field("GrantedTTL", response.grantedTTL)
         for key in response.keys:
-            self.line(f'"Key" : {quote(key)}')
+            self.line(f'"Key" : {self._quote(key)}')
 
     def lease_list(self, response: rpc.LeaseLeasesResponse) -> None:
         self._header(response.header)
         for lease in response.leases:
-            self._field("ID", lease.ID)
+            self._id("ID", lease.ID, LEASE_FORMAT)
 
     def member_list(self, response: rpc.MemberListResponse) -> None:
         self._header(response.header)
         for member in response.members:
-            self._field("ID", member.ID)
+            self._id("ID", member.ID)
             self.line(f'"Name" : {quote_text(member.name)}')
             for url in member.peerURLs:
                 self.line(f'"PeerURL" : {quote_text(url)}')
@@ -104,7 +105,7 @@ class FieldsPrinter(Printer):
         self._header(response.header)
         names = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}
         for alarm in response.alarms:
-            self._field("MemberID", alarm.memberID)
+            self._id("MemberID", alarm.memberID)
             self.line(f'"AlarmType" : {names.get(alarm.alarm, alarm.alarm)}')
             self.line("")
 
@@ -117,18 +118,28 @@ class FieldsPrinter(Printer):
             self.line("")
 
     def endpoint_status(self, found: Sequence[EndpointStatus]) -> None:
+        has_details = self.behavior.prints_storage_details
         for item in found:
             status = item.status
             self._header(status.header)
             self.line(f'"Version" : {quote_text(status.version)}')
+            if has_details:
+                self.line(f'"StorageVersion" : {quote_text(status.storageVersion)}')
             self._field("DBSize", status.dbSize)
+            if has_details:
+                self._field("DBSizeInUse", status.dbSizeInUse)
+                self._field("DBSizeQuota", status.dbSizeQuota)
             self._field("Leader", status.leader)
             self._field("IsLearner", status.isLearner)
             self._field("RaftIndex", status.raftIndex)
-            self._field("RaftTerm", status.raftTerm)
+            if not has_details:  # the header has it, too
+                self._field("RaftTerm", status.raftTerm)
             self._field("RaftAppliedIndex", status.raftAppliedIndex)
             self.line(f'"Errors" : [{" ".join(status.errors)}]')
             self.line(f'"Endpoint" : {quote_text(item.endpoint)}')
+            if has_details:
+                self.line(f'"DowngradeTargetVersion" : {quote_text(status.downgradeInfo.targetVersion)}')
+                self._field("DowngradeEnabled", status.downgradeInfo.enabled)
             self.line("")
 
     def endpoint_hash_kv(self, found: Sequence[EndpointHash]) -> None:
@@ -136,6 +147,8 @@ class FieldsPrinter(Printer):
             self._header(item.hash.header)
             self.line(f'"Endpoint" : {quote_text(item.endpoint)}')
             self._field("Hash", item.hash.hash)
+            if self.behavior.prints_storage_details:
+                self._field("HashRevision", item.hash.hash_revision)
             self.line("")
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
@@ -143,6 +156,8 @@ class FieldsPrinter(Printer):
         self._field("Revision", status.revision)
         self._field("Keys", status.total_keys)
         self._field("Size", status.total_bytes)
+        if self.behavior.prints_storage_details:
+            self.line(f'"Version" : {status.version}')
 
     def auth_change(self, text: str, response: Any) -> None:
         self._header(response.header)
@@ -151,26 +166,34 @@ class FieldsPrinter(Printer):
         self._header(response.header)
         for permission in response.perm:
             self.line(f'"PermType" :  {PERMISSION_NAMES[permission.permType]}')
-            self.line(f'"Key" : {quote(permission.key)}')
-            self.line(f'"RangeEnd" : {quote(permission.range_end)}')
+            self.line(f'"Key" : {self._quote(permission.key)}')
+            self.line(f'"RangeEnd" : {self._quote(permission.range_end)}')
 
     def role_list(self, response: rpc.AuthRoleListResponse) -> None:
         self._header(response.header)
-        self.line(" ".join(['"Roles" :', *map(quote, response.roles)]))
+        self.line(" ".join(['"Roles" :', *map(self._quote, response.roles)]))
 
     def _header(self, header: rpc.ResponseHeader) -> None:
-        self._field("ClusterID", header.cluster_id)
-        self._field("MemberID", header.member_id)
-        self._field("Revision", header.revision)
+        self._id("ClusterID", header.cluster_id)
+        self._id("MemberID", header.member_id)
+        if header.revision or self.behavior.prints_zero_revision:
+            self._field("Revision", header.revision)
         self._field("RaftTerm", header.raft_term)
 
     def _pair(self, prefix: str, pair: kv.KeyValue) -> None:
-        self.line(f'"{prefix}Key" : {quote(pair.key)}')
+        self.line(f'"{prefix}Key" : {self._quote(pair.key)}')
         self._field(prefix + "CreateRevision", pair.create_revision)
         self._field(prefix + "ModRevision", pair.mod_revision)
         self._field(prefix + "Version", pair.version)
-        self.line(f'"{prefix}Value" : {quote(pair.value)}')
-        self._field(prefix + "Lease", pair.lease)
+        self.line(f'"{prefix}Value" : {self._quote(pair.value)}')
+        self._id(prefix + "Lease", pair.lease, LEASE_FORMAT)
+
+    def _quote(self, data: bytes) -> str:
+        return quote(data, hex_delete=self.behavior.prints_delete_as_hex)
+
+    def _id(self, name: str, value: int, hex_format: str = "x") -> None:
+        is_hex = self._hex and self.behavior.prints_hex_fields
+        self.line(f'"{name}" : {format(value, hex_format if is_hex else "d")}')
 
     def _field(self, name: str, value: bool | int) -> None:
         shown = ("true" if value else "false") if isinstance(value, bool) else str(value)

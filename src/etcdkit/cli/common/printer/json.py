@@ -3,8 +3,7 @@
 Fields have the order and the names of the .proto file. Exceptions, all from Go's struct tags:
   * the result of an operation is under "Response", with the name of the oneof;
   * some responses are not protobuf structs in Go: leases include the fields of the header, watches use capital letters;
-  * `member list --hex` has its own form.
-Fields that 3.5's structs do not have are left out.
+  * before 3.7, `member list --hex` has its own form.
 """
 
 from __future__ import annotations
@@ -29,25 +28,22 @@ from etcdkit.cli.common.printer.base import (
 if TYPE_CHECKING:
     from etcdkit.pb import rpc_pb2 as rpc
 
-# Fields that were added after 3.5.
-_UNKNOWN_TO_3_5: Final = {
-    "StatusResponse": ("storageVersion", "dbSizeQuota", "downgradeInfo"),
-    "HashKVResponse": ("hash_revision",),
-}
-
+# The fields that only `Behavior.prints_storage_details` shows.
+_STORAGE_DETAILS: Final = ("storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision")
+# With --hex, in the responses about members.
+_IDS: Final = ("cluster_id", "member_id", "ID")
 
 # These have text in Go's structs and bytes in our messages, because they may not be valid UTF-8.
 _TEXTS: Final = ("AuthUserListResponse", "AuthUserGetResponse", "AuthRoleListResponse")
 
 
-def json_message(message: Message) -> str:
-    """Return one message as Go writes its struct."""
-    return "{" + ",".join(_members(message)) + "}"
+def json_message(message: Message, *, hidden: Sequence[str] = _STORAGE_DETAILS, hex_ids: bool = False) -> str:
+    """Return one message as Go writes its struct, without the fields named in `hidden`."""
+    return "{" + ",".join(_members(message, hidden, hex_ids)) + "}"
 
 
-def _members(message: Message) -> Iterable[str]:
+def _members(message: Message, hidden: Sequence[str] = (), hex_ids: bool = False) -> Iterable[str]:
     name = message.DESCRIPTOR.name
-    hidden = _UNKNOWN_TO_3_5.get(name, ())
     for field in message.DESCRIPTOR.fields:
         if field.name in hidden or not _is_set(message, field):
             continue
@@ -55,10 +51,12 @@ def _members(message: Message) -> Iterable[str]:
         if name == "ResponseOp":
             yield f'"Response":{{"{field.name}":{_operation_answer(message, field.name)}}}'
         elif field.is_repeated:
-            show = _text if name in _TEXTS else _value
-            yield f'"{field.name}":[{",".join(show(item) for item in value)}]'
+            items = (_text(item) if name in _TEXTS else _value(item, hex_ids) for item in value)
+            yield f'"{field.name}":[{",".join(items)}]'
+        elif hex_ids and field.name in _IDS:
+            yield f'"{field.name}":"{value:x}"'
         else:
-            yield f'"{field.name}":{_value(value)}'
+            yield f'"{field.name}":{_value(value, hex_ids)}'
 
 
 def _is_set(message: Message, field: Any) -> bool:
@@ -79,9 +77,9 @@ def _operation_answer(message: Message, name: str) -> str:
     return json_message(rpc.TxnResponse.FromString(value))
 
 
-def _value(value: object) -> str:
+def _value(value: object, hex_ids: bool) -> str:
     if isinstance(value, Message):
-        return json_message(value)
+        return json_message(value, hex_ids=hex_ids)
     if isinstance(value, bytes):
         return json_bytes(value)
     if isinstance(value, bool):
@@ -108,7 +106,8 @@ class JsonPrinter(MessagePrinter):
     name = "json"
 
     def _message(self, response: Message) -> None:
-        self.line(json_message(response))
+        is_about_members = "members" in response.DESCRIPTOR.fields_by_name
+        self.line(json_message(response, hex_ids=self._hex and is_about_members and self.behavior.has_hex_member_json))
 
     def watch(self, response: rpc.WatchResponse) -> None:
         self.line(
@@ -146,8 +145,8 @@ class JsonPrinter(MessagePrinter):
         self._flat(response.header, [f'"leases":[{leases}]'])
 
     def member_list(self, response: rpc.MemberListResponse) -> None:
-        if self._hex:
-            self.line(_hex_member_list(response))
+        if self._hex and not self.behavior.has_hex_member_json:
+            self.line(_hex_member_list(response, self.behavior.hex_client_urls_name))
         else:
             self._message(response)
 
@@ -155,22 +154,27 @@ class JsonPrinter(MessagePrinter):
         self.line("[" + ",".join(map(_health, found)) + "]")
 
     def endpoint_status(self, found: Sequence[EndpointStatus]) -> None:
-        items = (json_members(Endpoint=json_string(s.endpoint), Status=json_message(s.status)) for s in found)
+        items = (json_members(Endpoint=json_string(s.endpoint), Status=self._detailed(s.status)) for s in found)
         self.line("[" + ",".join(items) + "]")
 
     def endpoint_hash_kv(self, found: Sequence[EndpointHash]) -> None:
-        items = (json_members(Endpoint=json_string(h.endpoint), HashKV=json_message(h.hash)) for h in found)
+        items = (json_members(Endpoint=json_string(h.endpoint), HashKV=self._detailed(h.hash)) for h in found)
         self.line("[" + ",".join(items) + "]")
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
+        details = {"version": json_string(status.version)} if self.behavior.prints_storage_details else {}
         self.line(
             json_members(
                 hash=str(status.hash),
                 revision=str(status.revision),
                 totalKey=str(status.total_keys),
                 totalSize=str(status.total_bytes),
+                **details,
             )
         )
+
+    def _detailed(self, response: Message) -> str:
+        return json_message(response, hidden=() if self.behavior.prints_storage_details else _STORAGE_DETAILS)
 
     def _flat(self, header: rpc.ResponseHeader, members: list[str]) -> None:
         self.line("{" + ",".join([*_members(header), *members]) + "}")
@@ -187,12 +191,12 @@ def _health(found: EndpointHealth) -> str:
     return json_members(**members)
 
 
-def _hex_member_list(response: rpc.MemberListResponse) -> str:
+def _hex_member_list(response: rpc.MemberListResponse, client_urls_name: str) -> str:
     header = response.header
     members = []
     for member in response.members:
         fields = {"ID": f'"{member.ID:x}"', "name": json_string(member.name)}
-        for name, urls in (("peerURLs", member.peerURLs), ("clientURLS", member.clientURLs)):
+        for name, urls in (("peerURLs", member.peerURLs), (client_urls_name, member.clientURLs)):
             fields[name] = "[" + ",".join(map(json_string, urls)) + "]" if urls else "null"
         members.append(json_members(**fields))
     return json_members(

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.behavior import Behavior
 from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.go_text import human_bytes
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, SnapshotStatus
@@ -17,16 +19,55 @@ STATUS_HEADER: Final = (
     "endpoint",
     "ID",
     "version",
+    "storage version",
     "db size",
+    "in use",
+    "percentage not in use",
+    "quota",
     "is leader",
     "is learner",
     "raft term",
     "raft index",
     "raft applied index",
     "errors",
+    "downgrade target version",
+    "downgrade enabled",
 )
-HASH_HEADER: Final = ("endpoint", "hash")
-SNAPSHOT_HEADER: Final = ("hash", "revision", "total keys", "total size")
+HASH_HEADER: Final = ("endpoint", "hash", "hash revision")
+SNAPSHOT_HEADER: Final = ("hash", "revision", "total keys", "total size", "version")
+
+# The columns that only `Behavior.prints_storage_details` shows.
+STATUS_DETAILS: Final = (
+    "storage version",
+    "in use",
+    "percentage not in use",
+    "quota",
+    "downgrade target version",
+    "downgrade enabled",
+)
+
+# The header and the rows.
+Cells = tuple[list[str], list[list[str]]]
+
+
+def status_cells(found: Sequence[EndpointStatus], behavior: Behavior) -> Cells:
+    return _select(STATUS_HEADER, [_status_row(item) for item in found], STATUS_DETAILS, behavior)
+
+
+def hash_cells(found: Sequence[EndpointHash], behavior: Behavior) -> Cells:
+    rows = [[item.endpoint, str(item.hash.hash), str(item.hash.hash_revision)] for item in found]
+    return _select(HASH_HEADER, rows, ("hash revision",), behavior)
+
+
+def snapshot_cells(status: SnapshotStatus, behavior: Behavior) -> Cells:
+    size = human_bytes(status.total_bytes)
+    row = [f"{status.hash:x}", str(status.revision), str(status.total_keys), size, status.version]
+    return _select(SNAPSHOT_HEADER, [row], ("version",), behavior)
+
+
+def _select(header: Sequence[str], rows: list[list[str]], details: Sequence[str], behavior: Behavior) -> Cells:
+    shown = [at for at, title in enumerate(header) if behavior.prints_storage_details or title not in details]
+    return [header[at] for at in shown], [[row[at] for at in shown] for row in rows]
 
 
 def go_bool(value: bool) -> str:
@@ -48,25 +89,23 @@ def health_row(found: EndpointHealth) -> list[str]:
     return [found.endpoint, go_bool(found.healthy), format_nanoseconds(found.took), found.error]
 
 
-def status_row(found: EndpointStatus) -> list[str]:
+def _status_row(found: EndpointStatus) -> list[str]:
     status = found.status
     return [
         found.endpoint,
         f"{status.header.member_id:x}",
         status.version,
+        status.storageVersion,
         human_bytes(status.dbSize),
+        human_bytes(status.dbSizeInUse),
+        f"{100 - status.dbSizeInUse * 100 // status.dbSize if status.dbSize else 0}%",
+        human_bytes(status.dbSizeQuota),
         go_bool(status.leader == status.header.member_id),
         go_bool(status.isLearner),
         str(status.raftTerm),
         str(status.raftIndex),
         str(status.raftAppliedIndex),
         ", ".join(status.errors),
+        status.downgradeInfo.targetVersion,
+        go_bool(status.downgradeInfo.enabled),
     ]
-
-
-def hash_row(found: EndpointHash) -> list[str]:
-    return [found.endpoint, str(found.hash.hash)]
-
-
-def snapshot_row(status: SnapshotStatus) -> list[str]:
-    return [f"{status.hash:x}", str(status.revision), str(status.total_keys), human_bytes(status.total_bytes)]

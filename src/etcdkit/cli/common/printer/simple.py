@@ -98,13 +98,13 @@ class SimplePrinter(Printer):
     def member_list(self, response: rpc.MemberListResponse) -> None:
         from etcdkit.cli.common.printer.rows import member_row
 
-        for member in response.members:
-            self.line(", ".join(member_row(member)))
+        self._rows([member_row(member) for member in response.members])
 
     def member_add(self, name: str, peer_urls: str, response: rpc.MemberAddResponse) -> None:
         """Also print the settings for the new member's first start as environment variables."""
         added = response.member
-        self.line(f"Member {added.ID:16x} added to cluster {response.header.cluster_id:16x}")
+        kind = " as learner" if added.isLearner and self.behavior.prints_added_learner else ""
+        self.line(f"Member {added.ID:16x} added{kind} to cluster {response.header.cluster_id:16x}")
         cluster = [
             f"{name if member.ID == added.ID else member.name}={url}"
             for member in response.members
@@ -127,7 +127,7 @@ class SimplePrinter(Printer):
 
     def alarms(self, response: rpc.AlarmResponse) -> None:
         for alarm in response.alarms:
-            self.line(str(alarm_text(alarm)))
+            self.line(alarm_text(alarm).rstrip() + self.behavior.alarm_line_end)
 
     def endpoint_health(self, found: Sequence[EndpointHealth]) -> None:
         for health in found:
@@ -140,16 +140,14 @@ class SimplePrinter(Printer):
                 sys.stderr.flush()
 
     def endpoint_status(self, found: Sequence[EndpointStatus]) -> None:
-        from etcdkit.cli.common.printer.rows import status_row
+        from etcdkit.cli.common.printer.rows import status_cells
 
-        for status in found:
-            self.line(", ".join(status_row(status)))
+        self._rows(status_cells(found, self.behavior)[1])
 
     def endpoint_hash_kv(self, found: Sequence[EndpointHash]) -> None:
-        from etcdkit.cli.common.printer.rows import hash_row
+        from etcdkit.cli.common.printer.rows import hash_cells
 
-        for hash_ in found:
-            self.line(", ".join(hash_row(hash_)))
+        self._rows(hash_cells(found, self.behavior)[1])
 
     def downgrade(self, verb: str, response: rpc.DowngradeResponse) -> None:
         self.line(f"Downgrade {verb} success, cluster version {response.version}")
@@ -158,9 +156,9 @@ class SimplePrinter(Printer):
         self.line(f"Leadership transferred from {leader:x} to {target:x}")
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
-        from etcdkit.cli.common.printer.rows import snapshot_row
+        from etcdkit.cli.common.printer.rows import snapshot_cells
 
-        self.line(", ".join(snapshot_row(status)))
+        self._rows(snapshot_cells(status, self.behavior)[1])
 
     def auth_change(self, text: str, response: object) -> None:
         self.line(text)
@@ -181,6 +179,8 @@ class SimplePrinter(Printer):
         self.line(f"Role {name}")
         for heading, kinds in (("KV Read:", READING), ("KV Write:", WRITING)):
             self.line(heading)
+            if name == "root" and not response.perm and self.behavior.prints_root_permissions:
+                self.line("\t[, <open ended>")
             for permission in response.perm:
                 if permission.permType in kinds:
                     self.line(b"\t" + permitted_range(permission))
@@ -188,6 +188,10 @@ class SimplePrinter(Printer):
     def role_list(self, response: rpc.AuthRoleListResponse) -> None:
         for role in response.roles:
             self.line(role)
+
+    def _rows(self, rows: list[list[str]]) -> None:
+        for row in rows:
+            self.line(", ".join(row))
 
     def _pairs(self, pairs: Sequence[kv.KeyValue]) -> None:
         for pair in pairs:

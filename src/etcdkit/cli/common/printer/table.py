@@ -7,14 +7,16 @@
     +----------+-------+
 
 A cell longer than CELL_COLUMNS_MAX is wrapped between words into lines of similar length. A space at its end stays:
-etcd's alarms end with one.
+etcd's alarms end with one. etcd 3.7 draws the lines with box-drawing characters, and does not wrap.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.cli.common.printer import rows
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 
@@ -36,21 +38,23 @@ class TablePrinter(Printer):
         self._table(rows.HEALTH_HEADER, [rows.health_row(item) for item in found])
 
     def endpoint_status(self, found: Sequence[EndpointStatus]) -> None:
-        self._table(rows.STATUS_HEADER, [rows.status_row(item) for item in found])
+        self._table(*rows.status_cells(found, self.behavior))
 
     def endpoint_hash_kv(self, found: Sequence[EndpointHash]) -> None:
-        self._table(rows.HASH_HEADER, [rows.hash_row(item) for item in found])
+        self._table(*rows.hash_cells(found, self.behavior))
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
-        self._table(rows.SNAPSHOT_HEADER, [rows.snapshot_row(status)])
+        self._table(*rows.snapshot_cells(status, self.behavior))
 
     def _table(self, header: Sequence[str], body: Sequence[Sequence[str]]) -> None:
-        for line in table_lines(header, body):
+        for line in table_lines(header, body, self.behavior):
             self.line(line)
 
 
-def table_lines(header: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:
+def table_lines(header: Sequence[str], body: Sequence[Sequence[str]], behavior: Behavior = V3_5) -> list[str]:
     """Return the lines of a boxed table."""
+    if behavior.draws_box_tables:
+        return _box_lines(header, body)
     cells = [[wrap(cell) for cell in row] for row in body]
     widths = [len(title) for title in header]
     for row, texts in zip(cells, body, strict=True):
@@ -67,8 +71,19 @@ def table_lines(header: Sequence[str], body: Sequence[Sequence[str]]) -> list[st
     return [*lines, rule]
 
 
-def _row(cells: Sequence[str]) -> str:
-    return "|" + "|".join(f" {cell} " for cell in cells) + "|"
+def _box_lines(header: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:
+    parts = [line for row in body for line in zip_longest(*(cell.strip().split("\n") for cell in row), fillvalue="")]
+    widths = [max(map(len, column)) for column in zip(header, *parts, strict=True)]
+    top, middle, bottom = (
+        left + joint.join("─" * (width + 2) for width in widths) + right for left, joint, right in ("┌┬┐", "├┼┤", "└┴┘")
+    )
+    titles = _row([_centre(title.upper(), width) for title, width in zip(header, widths, strict=True)], "│")
+    lines = [_row([part.rjust(width) for part, width in zip(line, widths, strict=True)], "│") for line in parts]
+    return [top, titles, *([middle] if lines else []), *lines, bottom]
+
+
+def _row(cells: Sequence[str], bar: str = "|") -> str:
+    return bar + bar.join(f" {cell} " for cell in cells) + bar
 
 
 def _centre(text: str, width: int) -> str:

@@ -26,10 +26,11 @@ SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
 
 
-def download(session: Session, endpoint: str, part: str, open_seconds: float | None = None) -> None:
+def download(session: Session, endpoint: str, part: str, open_seconds: float | None = None) -> str:
     """Write a member's database to the file `part`, and sync it. Raise Exit; then there is no such file.
 
     `open_seconds`: how long the member is waited for; by default for ever, as in etcd.
+    Return the storage version that the member reports; members before 3.6 may report none.
     """
     try:
         descriptor = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, FILE_MODE)
@@ -39,21 +40,23 @@ def download(session: Session, endpoint: str, part: str, open_seconds: float | N
     log_step(session, "created temporary db file", 68, {"path": part})
     try:
         with open(descriptor, "wb") as file, closing(session.new_client([endpoint])) as client:
-            _receive(session, endpoint, file, client.maintenance.snapshot(open_seconds))
+            return _receive(session, endpoint, file, client.maintenance.snapshot(open_seconds))
     except (Exit, OSError) as error:
         os.unlink(part)
         raise error if isinstance(error, Exit) else Exit(INTERRUPTED, f"{part}: {error.strerror}") from None
 
 
-def _receive(session: Session, endpoint: str, file: BinaryIO, stream: Iterator[rpc.SnapshotResponse]) -> None:
+def _receive(session: Session, endpoint: str, file: BinaryIO, stream: Iterator[rpc.SnapshotResponse]) -> str:
     started = time.monotonic()
     size = 0
+    version = ""
     try:
-        blob: bytes | None = _next_blob(stream)
+        response = next(stream, None)
         _log_opened(session, endpoint)
-        while blob is not None:
-            size += file.write(blob)
-            blob = _next_blob(stream)
+        while response is not None:
+            size += file.write(response.blob)
+            version = response.version or version
+            response = next(stream, None)
     except (EtcdError, OSError) as error:
         if size == 0:
             _log_opened(session, endpoint)
@@ -67,11 +70,7 @@ def _receive(session: Session, endpoint: str, file: BinaryIO, stream: Iterator[r
         raise Exit(INTERRUPTED, f"sha256 checksum not found [bytes: {size}]")
     took = _human_time(time.monotonic() - started)
     log_step(session, "fetched snapshot", 91, {"endpoint": endpoint, "size": human_bytes(size), "took": took})
-
-
-def _next_blob(stream: Iterator[rpc.SnapshotResponse]) -> bytes | None:
-    response = next(stream, None)
-    return None if response is None else response.blob
+    return version
 
 
 def _log_opened(session: Session, endpoint: str) -> None:

@@ -35,12 +35,13 @@ def run(session: Session) -> None:
 async def _serve(session: Session, port: int) -> None:
     """Serve until the process is interrupted."""
     secret = secrets.token_urlsafe(24)
-    user = session.flags.string("user").partition(":")[0]
+    has_token = bool(session.flags.string("auth-jwt-token"))
+    user = "" if has_token else session.flags.string("user").partition(":")[0]
     page_session = {
         "server": ", ".join(session.endpoints),
         "user": user or find_certificate_user(session.flags.string("cert")),
         "has_login": False,
-        "has_auth": bool(user),
+        "has_auth": bool(user) or has_token,
     }
     forwarder = Forwarder(session)
     # The names for this machine that a browser can use here; no other page has one of them as its address.

@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from typing import Final
 
+from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
@@ -47,16 +48,23 @@ def run(session: Session) -> None:
     session.printer()
     for endpoint in endpoints:
         client = session.new_client([endpoint], named=session.endpoints[0])
+        started = time.perf_counter_ns()
         try:
             client.maintenance.defragment()
         except EtcdError as error:
-            session.print_error(f"Failed to defragment etcd member[{endpoint}] ({error})\n")
+            took = _took_text(session, started, ".")
+            session.print_error(f"Failed to defragment etcd member[{endpoint}]{took} ({error})\n")
             failures += 1
         else:
-            print(f"Finished defragmenting etcd member[{endpoint}]")
+            print(f"Finished defragmenting etcd member[{endpoint}]{_took_text(session, started)}")
         client.close()
     if failures:
         raise Exit(ERROR)
+
+
+def _took_text(session: Session, started: int, end: str = "") -> str:
+    took = format_nanoseconds(time.perf_counter_ns() - started)
+    return f". took {took}{end}" if session.behavior.prints_defrag_time else ""
 
 
 def _wants_rolling(session: Session) -> bool:

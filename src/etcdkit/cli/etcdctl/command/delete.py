@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import os
+import sys
+import time
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.command.get import check_range_flags
@@ -15,7 +19,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 
 def run(session: Session) -> None:
-    request = parse_delete(session.flags)
+    request = parse_delete(session.flags, session.behavior)
     client = session.client()
     try:
         response = client.call(KV_DELETE_RANGE, request)
@@ -25,8 +29,8 @@ def run(session: Session) -> None:
     session.printer().flush()
 
 
-def parse_delete(flags: ParsedFlags) -> rpc.DeleteRangeRequest:
-    """Return the request for a `del` command line, or for a line of a transaction."""
+def parse_delete(flags: ParsedFlags, behavior: Behavior = V3_5) -> rpc.DeleteRangeRequest:
+    """Return the request for a `del` command line, or for a line of a transaction. It may pause with a warning."""
     words = flags.arguments
     if not words or len(words) > 2:
         raise Exit(BAD_ARGS, "del command needs one argument as key and an optional argument as range_end")
@@ -34,6 +38,8 @@ def parse_delete(flags: ParsedFlags) -> rpc.DeleteRangeRequest:
     check_range_flags(prefix, from_key)
     if len(words) > 1 and (prefix or from_key):
         raise Exit(BAD_ARGS, "too many arguments, only accept one argument when `--prefix` or `--from-key` is set")
+    if len(words) > 1 and behavior.range_delete_pause_seconds and not flags.boolean("range"):
+        _pause(words[0], words[1], behavior.range_delete_pause_seconds)
     return delete_request(
         os.fsencode(words[0]),
         range_end=os.fsencode(words[1]) if len(words) > 1 else b"",
@@ -41,3 +47,13 @@ def parse_delete(flags: ParsedFlags) -> rpc.DeleteRangeRequest:
         from_key=from_key,
         prev_kv=flags.boolean("prev-kv"),
     )
+
+
+def _pause(key: str, end: str, seconds: int) -> None:
+    """Give a user who meant two keys the time to interrupt."""
+    sys.stderr.write(
+        f"Warning: Keys between {quote_text(key)} and {quote_text(end)} will be deleted. Please interrupt the command "
+        f"within next {seconds} seconds to cancel. You can provide `--range` flag to avoid the delay.\n"
+    )
+    sys.stderr.flush()
+    time.sleep(seconds)

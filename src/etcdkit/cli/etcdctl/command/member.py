@@ -8,6 +8,7 @@ from typing import TypeVar
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import SPACES, GoError, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.client import RpcClient
 
@@ -49,7 +50,8 @@ def run_promote(session: Session) -> None:
 
 
 def run_list(session: Session) -> None:
-    answer = _ask(session, lambda client: client.cluster.member_list())
+    linearizable = not is_serializable(session.flags)
+    answer = _ask(session, lambda client: client.cluster.member_list(linearizable=linearizable))
     session.printer().member_list(answer)
     session.printer().flush()
 

@@ -35,7 +35,7 @@ def run_save(session: Session) -> None:
         text = f"snapshot must be requested to one selected node, not multiple [{' '.join(endpoints)}]"
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
-    download(session, endpoints[0], part)
+    version = download(session, endpoints[0], part)
     try:
         os.rename(part, path)
     except OSError as error:
@@ -44,6 +44,8 @@ def run_save(session: Session) -> None:
     _sync_directory(os.path.dirname(path) or ".")
     log_step(session, "saved", 100, {"path": path})
     print(f"Snapshot saved at {path}")
+    if version and session.behavior.prints_storage_details:
+        print(f"Server version {version}")
     from etcdkit.cli.etcdctl.backup.v2_keys import warn_of_v2_keys
 
     warn_of_v2_keys(session, endpoints[0])

@@ -13,6 +13,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import SPACES
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INVALID_INPUT, Exit
@@ -47,9 +48,9 @@ def run(session: Session) -> None:
     while line := _read_line():
         compares.append(_parse_compare_line(line))
     _prompt("success requests (get, put, del):", interactive)
-    success = _read_operations()
+    success = _read_operations(session.behavior)
     _prompt("failure requests (get, put, del):", interactive)
-    failure = _read_operations()
+    failure = _read_operations(session.behavior)
     try:
         # As in etcdctl: a transaction has no time limit.
         response = client.kv.txn(compares, success, failure, timeout=None)
@@ -80,14 +81,14 @@ def _parse_compare_line(line: str) -> rpc.Compare:
         raise Exit(INVALID_INPUT, str(error)) from None
 
 
-def _read_operations() -> list[Operation]:
+def _read_operations(behavior: Behavior) -> list[Operation]:
     operations = []
     while line := _read_line():
-        operations.append(parse_operation(line))
+        operations.append(parse_operation(line, behavior))
     return operations
 
 
-def parse_operation(line: str) -> Operation:
+def parse_operation(line: str, behavior: Behavior = V3_5) -> Operation:
     """Return the request for a line of a transaction."""
     words = split_line(line)
     if len(words) < 2:
@@ -104,4 +105,4 @@ def parse_operation(line: str) -> Operation:
     if words[0] == "get":
         return parse_get(flags)
     # Standard input contains the transaction itself, so it cannot provide a missing value.
-    return parse_put(flags, bytes) if words[0] == "put" else parse_delete(flags)
+    return parse_put(flags, bytes) if words[0] == "put" else parse_delete(flags, behavior)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -16,35 +17,32 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
 from etcdkit.cli.common.zap import console_line
+from etcdkit.cli.etcdutl.database_file import open_failure
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt
 
-# The exit code of etcd's own tool if it cannot open a database: it panics.
-PANICKED: Final = 2
 WAITING: Final = (
     'waiting for etcd to close and release its lock on "{}". To defrag a running etcd instance, omit --data-dir.\n'
 )
 
 
 def run(session: OfflineSession) -> None:
-    defragment(session.flags.string("data-dir"))
+    defragment(session.flags.string("data-dir"), session.lock_seconds or inf)
 
 
-def defragment(data_dir: str) -> None:
+def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     """Defragment the database of a data directory; wait if a member has it open."""
     member = os.path.join(data_dir, "member")
     store = os.path.join(member, "store")
     is_ours = os.path.exists(os.path.join(store, "current"))
     path = store if is_ours else os.path.normpath(os.path.join(member, "snap", "db"))
     try:
-        wait_unlocked(
-            os.path.join(store, "lock") if is_ours else path, on_wait=lambda: print_error(WAITING.format(path))
-        )
+        lock = os.path.join(store, "lock") if is_ours else path
+        wait_unlocked(lock, on_wait=lambda: print_error(WAITING.format(path)), seconds_max=lock_seconds)
     except OSError as error:
-        text = f"failed to open database: open {error.filename}: {(error.strerror or '').lower()}"
-        raise Exit(PANICKED, text) from None
+        raise open_failure(error) from None
     try:
         _run(path, _defragment_store if is_ours else _defragment_bolt)
     except StorageError as error:

@@ -7,14 +7,16 @@ Upstream: etcdutl/etcdutl/hashkv_command.go of 3.6, where this command is new.
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.common.printer.choice import FORMATS
-from etcdkit.cli.etcdutl.database_file import check_exists
+from etcdkit.cli.etcdutl.database_file import check_exists, wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -31,7 +33,10 @@ def run(session: OfflineSession) -> None:
         raise Exit(BAD_FEATURE, "unsupported output format")
     if format_ == "protobuf":
         raise Exit(BAD_FEATURE, "protobuf not supported as output format")
-    print("\n".join(lines_of(hash_file(session.words[0], session.flags.integer("rev")), format_)))
+    wait_closed(session.words[0], session.lock_seconds)
+    found = hash_file(session.words[0], session.flags.integer("rev"))
+    # Bytes, since the lines of a table may not fit the encoding of the locale.
+    sys.stdout.buffer.write("".join(f"{line}\n" for line in lines_of(found, format_, session.behavior)).encode())
 
 
 def hash_file(path: str, revision: int) -> KvHash:
@@ -49,7 +54,7 @@ def hash_file(path: str, revision: int) -> KvHash:
         raise Exit(ERROR, str(error)) from None
 
 
-def lines_of(found: KvHash, format_: str) -> list[str]:
+def lines_of(found: KvHash, format_: str, behavior: Behavior = V3_5) -> list[str]:
     """Return the lines of the answer in one of the formats."""
     cells = [str(found.hash), str(found.hash_revision), str(found.compact_revision)]
     if format_ == "json":
@@ -60,5 +65,5 @@ def lines_of(found: KvHash, format_: str) -> list[str]:
     if format_ == "table":
         from etcdkit.cli.common.printer.table import table_lines
 
-        return list(table_lines(HEADER, [cells]))
+        return list(table_lines(HEADER, [cells], behavior))
     return [", ".join(cells)]

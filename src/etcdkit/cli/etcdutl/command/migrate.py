@@ -13,6 +13,7 @@ from etcdkit.base.go_text import GoError, parse_int, quote_text
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.zap import console_line
+from etcdkit.cli.etcdutl.database_file import wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
@@ -35,6 +36,7 @@ def run(session: OfflineSession) -> None:
     data_dir = DataDir(Path(flags.string("data-dir")))
     if not data_dir.has_store and not data_dir.db.exists():
         raise Exit(ERROR, f"stat {os.path.normpath(data_dir.db)}: no such file or directory")
+    wait_closed(flags.string("data-dir"), session.lock_seconds)
     try:
         migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
     except MigrationRefused as error:

@@ -55,7 +55,7 @@ def print_status(path: str, printer: Printer) -> None:
 
     check_not_left_behind(path)
     try:
-        status = snapshot_status(path)
+        status = snapshot_status(path, printer.behavior)
     except SnapshotFileError as error:
         raise Exit(ERROR, str(error)) from None
     printer.snapshot_status(status)
