@@ -17,9 +17,14 @@ from contextlib import contextmanager
 from etcdkit.base.invariant import InvariantError, StorageError
 
 
+def is_fatal(error: BaseException) -> bool:
+    """Return whether `error` says that the state is wrong, so that the member must stop."""
+    return isinstance(error, InvariantError | StorageError)
+
+
 def report_failure(work: str, error: Exception) -> None:
-    """Give `error` to the event loop's handler, which logs it. Raise it again if it says that the state is wrong."""
-    if isinstance(error, InvariantError | StorageError):
+    """Give `error` to the event loop's handler, which logs it. Raise it again if it is fatal."""
+    if is_fatal(error):
         raise error
     asyncio.get_running_loop().call_exception_handler({"message": f"{work} failed", "exception": error})
 

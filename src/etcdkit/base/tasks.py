@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError, unexpected
-from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.base.isolation import is_fatal, report_failure
 
 ResultT = TypeVar("ResultT")
 
@@ -56,13 +56,13 @@ class TaskOwner:
         error = task.exception()
         if error is None:
             return
-        if refuse is None or not isinstance(error, Exception) or isinstance(error, InvariantError | StorageError):
+        if refuse is None or not isinstance(error, Exception) or is_fatal(error):
             self.fail(error)
         elif isinstance(error, EtcdError):
             refuse(error)
         else:
             refuse(unexpected(error))
-            task.get_loop().call_exception_handler({"message": "a request failed", "exception": error})
+            report_failure("a request", error)
 
 
 async def run_on_thread(job: Callable[[], ResultT]) -> ResultT:

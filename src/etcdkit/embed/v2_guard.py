@@ -8,7 +8,7 @@ from __future__ import annotations
 from etcdkit.base.log import log_warn
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.server.server import Server
-from etcdkit.state.v2store.user_content import AUTH_NAMESPACE, has_keys
+from etcdkit.state.v2store.user_content import AUTH_ENABLED, has_keys
 
 
 def warn_of_open_v2(server: Server, config: Config) -> None:
@@ -29,4 +29,4 @@ def is_open_unasked(server: Server, config: Config) -> bool:
     """Return whether only v3 has authentication, and etcd with the same flags would serve no v2 API."""
     if not server.auth.is_enabled or config.is_enable_v2_given:
         return False
-    return server.state.v2store.find_value(f"{AUTH_NAMESPACE}/enabled") != "true"
+    return server.state.v2store.find_value(AUTH_ENABLED) != "true"

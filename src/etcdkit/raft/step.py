@@ -14,6 +14,7 @@ from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft import election, following, reads, replication, transfer
 from etcdkit.raft.constants import (
     CAMPAIGN_TRANSFER_CONTEXT,
+    FOLLOWER,
     LEADER,
     LEADER_MESSAGES,
     MESSAGE_NAMES,
@@ -68,7 +69,7 @@ def step(raft: Raft, message: Message) -> None:
         _step_leader(raft, message)
     elif kind in LEADER_MESSAGES:
         _step_leaders_message(raft, message)
-    elif raft.role:
+    elif raft.role != FOLLOWER:
         _step_candidate(raft, message)
     else:
         _step_follower(raft, message)
@@ -220,7 +221,7 @@ def _check_quorum(raft: Raft) -> None:
 
 def _step_leaders_message(raft: Raft, message: Message) -> None:
     """As follower or (pre-)candidate: follow the sender, which leads our term, and handle its message."""
-    if raft.role:
+    if raft.role != FOLLOWER:
         raft.become_follower(message.term, message.from_)
     else:
         raft.election_elapsed = 0

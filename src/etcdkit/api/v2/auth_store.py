@@ -37,9 +37,8 @@ from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Error, V2Event, V2Store
 from etcdkit.state.v2store import errors as codes
 from etcdkit.state.v2store.requests import RequestV2
+from etcdkit.state.v2store.user_content import AUTH_ENABLED, AUTH_NAMESPACE
 
-AUTH_NAMESPACE: Final = "/2"
-ENABLED: Final = f"{AUTH_NAMESPACE}/enabled"
 USERS: Final = f"{AUTH_NAMESPACE}/users/"
 ROLES: Final = f"{AUTH_NAMESPACE}/roles/"
 
@@ -58,7 +57,7 @@ class AuthStoreV2:
     def is_enabled(self) -> bool:
         # Checked for each request to a key; usually the directory does not exist.
         is_there = AUTH_NAMESPACE[1:] in (self._v2store.root.children or ())
-        return is_there and self._v2store.find_value(ENABLED) == "true"
+        return is_there and self._v2store.find_value(AUTH_ENABLED) == "true"
 
     async def enable(self) -> None:
         if self.is_enabled:
@@ -72,13 +71,13 @@ class AuthStoreV2:
         except Refusal:
             log_info(self._log, "no guest role access found; creating default", role_name=GUEST)
             await self.create_role(Role(GUEST, everything()))
-        await self._put(ENABLED, "true", exists=True)
+        await self._put(AUTH_ENABLED, "true", exists=True)
         log_info(self._log, "enabled auth")
 
     async def disable(self) -> None:
         if not self.is_enabled:
             raise auth_refusal(409, "already disabled")
-        await self._put(ENABLED, "false", exists=True)
+        await self._put(AUTH_ENABLED, "false", exists=True)
         log_info(self._log, "disabled auth")
 
     # ---- users
@@ -224,9 +223,9 @@ class AuthStoreV2:
     async def _ensure_directories(self) -> None:
         if self._has_directories:
             return
-        for path in (AUTH_NAMESPACE, USERS, ROLES, ENABLED):
-            request = _put_request(path, "false" if path == ENABLED else "", exists=False)
-            request.is_dir = path != ENABLED
+        for path in (AUTH_NAMESPACE, USERS, ROLES, AUTH_ENABLED):
+            request = _put_request(path, "false" if path == AUTH_ENABLED else "", exists=False)
+            request.is_dir = path != AUTH_ENABLED
             try:
                 await self._ask(request)
             except V2Error as error:

@@ -13,6 +13,7 @@ from etcdkit.state.v2store.store import CLUSTER_NAMESPACE, KEYS_NAMESPACE, V2Sto
 
 # What remains of users and roles that were all removed: /2/users, /2/roles, /2/enabled.
 AUTH_NAMESPACE: Final = "/2"
+AUTH_ENABLED: Final = f"{AUTH_NAMESPACE}/enabled"
 
 
 def has_keys(store: V2Store) -> bool:
