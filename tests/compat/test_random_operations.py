@@ -11,6 +11,8 @@ import pytest
 
 from etcdkit.base.errors import OUT_OF_RANGE
 from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.compat.operations import Operation, generate
 from tests.compat.transcript import Reply, record
 from tests.ours import ours_binary
@@ -24,7 +26,7 @@ HASH = Operation(b"/etcdserverpb.Maintenance/Hash", b"", "Hash")
 
 
 def _run(tmp_path: Path, ports: tuple[int, int], operations: list[Operation], binary: Path | None) -> list[Reply]:
-    tmp_path.mkdir()
+    tmp_path.mkdir(exist_ok=True)
     with start_reference_etcd(tmp_path, client_port=ports[0], peer_port=ports[1], binary=binary) as server:
         return record(server.endpoint, operations)
 
@@ -50,12 +52,18 @@ def test_same_answers_as_the_real_etcd(tmp_path: Path, seed: int) -> None:
 def test_the_whole_store_has_the_same_hash(tmp_path: Path, seed: int) -> None:
     """Hash() counts every bucket. Without compactions: 3.5.1 removes a tombstone of exactly the compacted revision,
     3.5.16 and ours keep it (HashKV counts it nowhere, and is compared after compactions too).
+
+    3.5.1 does not write client URLs to the bucket `members`, so both begin with a directory that has them.
     """
-    _compare(tmp_path, seed, [*generate(seed, OPERATIONS_PER_SEED, compactions=False), HASH_KV, HASH])
-
-
-def _compare(tmp_path: Path, seed: int, operations: list[Operation]) -> None:
     ports = free_port(), free_port()
+    _run(tmp_path / "first", ports, [], ours_binary("etcd"))
+    for name in ("real", "ours"):
+        export_data_dir(DataDir(tmp_path / "first/default.etcd"), tmp_path / name / "default.etcd")
+    _compare(tmp_path, seed, [*generate(seed, OPERATIONS_PER_SEED, compactions=False), HASH_KV, HASH], ports)
+
+
+def _compare(tmp_path: Path, seed: int, operations: list[Operation], ports: tuple[int, int] | None = None) -> None:
+    ports = ports or (free_port(), free_port())
 
     theirs = _run(tmp_path / "real", ports, operations, None)
     ours = _run(tmp_path / "ours", ports, operations, ours_binary("etcd"))

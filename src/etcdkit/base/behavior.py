@@ -26,6 +26,13 @@ class Behavior(NamedTuple):
 
     # The cluster and its files
     has_v2_api: bool = True
+    publishes_by_v2: bool = True  # attributes and the cluster version are proposed as v2 requests, which 3.4 needs
+    has_storage_version: bool = False  # in the bucket meta, and in /version
+    keeps_restored_version: bool = False  # a restored cluster has the snapshot's version without a new entry
+    stores_all_checkpoints: bool = False  # of leases, in a cluster of this version, whatever the flags say
+    lowers_version_first: bool = False  # a downgrade lowers the cluster version before the members are replaced
+    refuses_needless_cancel: bool = True  # `downgrade cancel` without a downgrade
+    has_short_downgrade_version: bool = False  # 3.6 instead of 3.6.0 in DowngradeResponse
 
     # Flags and their defaults
     snapshot_count: int = 100_000
@@ -72,6 +79,13 @@ V3_6: Final = V3_5._replace(
     version="3.6.14",
     # The cluster and its files
     has_v2_api=False,
+    publishes_by_v2=False,
+    has_storage_version=True,
+    keeps_restored_version=True,
+    stores_all_checkpoints=True,
+    lowers_version_first=True,
+    refuses_needless_cancel=False,
+    has_short_downgrade_version=True,
     # Flags and their defaults
     snapshot_count=10_000,
     discovery_fallback="exit",

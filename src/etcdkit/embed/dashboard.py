@@ -12,7 +12,6 @@ from starlette.types import ASGIApp
 from etcdkit.api.dashboard.asgi import DashboardMount
 from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
 from etcdkit.api.v3.local import LocalMethods
-from etcdkit.base.version import VERSION
 from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
@@ -60,7 +59,7 @@ def add_dashboard(
         reach=config.enable_dashboard,
         changes_without_auth=config.dashboard_changes_without_auth,
         is_auth_enabled=lambda: server.auth.is_enabled,
-        session={"server": config.name, "version": VERSION, "user": "", "has_login": True},
+        session={"server": config.name, "version": config.behavior.version, "user": "", "has_login": True},
     )
 
 

@@ -18,13 +18,13 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
 from typing import Any
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.version import VERSION
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.auto_join.tickets import TicketFile, give_up_ticket
 from etcdkit.embed.collector_pauses import watch_collections
@@ -97,11 +97,12 @@ class Etcd:
         identity = await self._find_identity(tls)
         server = self._server = open_server(config, log, self._loop, identity, tls)
         give_up_ticket(TicketFile(config.member_path))
+        config = self.config = replace(config, behave_as=server.settings.behave_as)
         log_info(
             log,
             "starting etcd server",
             local_member_id=format_id(server.member_id),
-            local_server_version=VERSION,
+            local_server_version=config.behavior.version,
             cluster_version=server.membership.version or "to_be_decided",
         )
         services = self._services = Services(server, config, tls, self._loop)

@@ -76,6 +76,20 @@ def warn_of_other_members(config: Config, members: Iterable[Member], log: loggin
         )
 
 
+def check_v2_flags(config: Config) -> None:
+    """Raise StartError if the flags of a member without the v2 API ask for it."""
+    if config.enable_v2 and config.is_enable_v2_given:
+        flag = "--enable-v2"
+    elif config.v2_deprecation == V2_NOT_YET and config.is_v2_deprecation_given:
+        flag = f"--v2-deprecation={V2_NOT_YET}"
+    else:
+        return
+    raise StartError(
+        f"this member behaves as etcd {config.behave_as}, which has no v2 API: remove {flag}. "
+        "The v2 API needs a cluster of 3.5; `etcdctl downgrade enable` leads there"
+    )
+
+
 def check_v2_content(recovered: Recovered, stage: str, log: logging.Logger) -> None:
     """Warn of user data in the v2 store; from the next stage of --v2-deprecation on, refuse to start.
 

@@ -17,11 +17,11 @@ from contextlib import ExitStack
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused
-from etcdkit.embed.member_files import check_v2_content, open_backend, with_way_out
+from etcdkit.embed.member_files import check_v2_content, check_v2_flags, open_backend, with_way_out
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
-from etcdkit.server.bootstrap.log_versions import check_log_versions
+from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import (
     Folders,
     Identity,
@@ -69,7 +69,7 @@ def open_server(
             loop.call_soon_threadsafe(waker)
 
     try:
-        recovered, backend = open_files(config, log, folders, identity or _identity(config), wake)
+        config, recovered, backend = open_files(config, log, folders, identity or _identity(config), wake)
     except LogRefused as error:
         raise with_way_out(error, folders) from error
     disk = DiskThread(loop)
@@ -98,8 +98,10 @@ def open_server(
 
 def open_files(
     config: Config, log: logging.Logger, folders: Folders, identity: Identity, wake: Callable[[], None]
-) -> tuple[Recovered, Backend]:
-    """Recover the member of `folders`, and open its backend. `wake` is called on the backend's worker thread.
+) -> tuple[Config, Recovered, Backend]:
+    """Recover the member of `folders`, open its backend, and settle its version in the settings that are returned.
+
+    `wake` is called on the backend's worker thread.
 
     If the files are refused, the store or log that was made for them is removed: it would get the next start refused.
     """
@@ -108,15 +110,17 @@ def open_files(
         if recovered.is_new:
             opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
         opened.callback(recovered.wal.close)
-        check_v2_content(recovered, config.v2_deprecation, log)
         had_store = has_store(folders.member)
         backend = open_backend(config, folders, recovered, log, wake)
         if not had_store:
             opened.callback(shutil.rmtree, folders.member / "store", ignore_errors=True)
         opened.callback(backend.close)
-        if not had_store:
-            check_log_versions(recovered, backend)
         check_backend(recovered, backend)
+        config = settle_version(config, recovered, backend)
+        if config.behavior.has_v2_api:
+            check_v2_content(recovered, config.v2_deprecation, log)
+        else:
+            check_v2_flags(config)
         if config.force_new_cluster and not recovered.is_new:
             force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)
@@ -124,7 +128,7 @@ def open_files(
         if not had_store and not recovered.is_new:
             warn_if_near_quota(log, size_bytes=backend.size_bytes(), quota_bytes=config.quota_bytes)
         opened.pop_all()
-    return recovered, backend
+    return config, recovered, backend
 
 
 def _connect(
@@ -142,6 +146,7 @@ def _connect(
             member_id=recovered.member_id,
             cluster_id=recovered.cluster_id,
             peer_urls=config.initial_advertise_peer_urls,
+            server_version=config.behavior.version,
         ),
         receiver=receiver,
         snap_directory=str(folders.snap),

@@ -8,7 +8,6 @@ from prometheus_client.core import CollectorRegistry
 
 from etcdkit.api.ops.source import RaisedAlarm
 from etcdkit.base.ids import format_id
-from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN, VERSION
 from etcdkit.embed.metrics_refresh import refresh
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.metrics.registry import Metrics
@@ -23,15 +22,15 @@ class ServerOps:
     def __init__(self, server: Server) -> None:
         self._server = server
         self._source = server.metrics
-        self._source.server_version = VERSION
+        self._source.server_version = server.settings.behavior.version
         self._metrics = Metrics(CollectorRegistry(), self._source, refresh=lambda source: refresh(source, server))
 
     @property
     def health(self) -> HealthCounts:
         return self._source.health
 
-    def cluster_version(self) -> str:
-        return self._server.membership.version or CLUSTER_VERSION_UNKNOWN
+    def versions(self) -> Mapping[str, str]:
+        return self._server.membership.describe_versions(is_replaying=self._server.replay.is_running)
 
     def alarms(self) -> Sequence[RaisedAlarm]:
         return [

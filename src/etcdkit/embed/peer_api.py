@@ -17,7 +17,6 @@ from etcdkit.api.ops.peer import build_peer_app
 from etcdkit.api.ops.peer_leases import lease_routes
 from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
 from etcdkit.base.ids import format_id
-from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN
 from etcdkit.embed.auto_join.survey import founder_routes
 from etcdkit.server.membership.leader_placement import RANK_PATH
 from etcdkit.server.server import Server
@@ -42,10 +41,6 @@ def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
         await server.replay.wait_ended()
         return Response(str(server.cluster.leader_placement.told_rank), media_type="text/plain")
 
-    def cluster_version() -> str:
-        version = "" if server.replay.is_running else server.membership.version
-        return version or CLUSTER_VERSION_UNKNOWN
-
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
@@ -55,7 +50,7 @@ def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
         is_downgrading=is_downgrading,
     )
     return build_peer_app(
-        cluster_version,
+        lambda: server.membership.describe_versions(is_replaying=server.replay.is_running),
         format_id(server.cluster_id),
         list_members,
         [

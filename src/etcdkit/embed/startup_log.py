@@ -10,7 +10,7 @@ import os
 import sys
 
 from etcdkit.base.log import Duration, log_info
-from etcdkit.base.version import GIT_SHA, VERSION
+from etcdkit.base.version import GIT_SHA
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 
@@ -25,7 +25,7 @@ def log_starting(log: logging.Logger, config: Config, *, member_initialized: boo
     log_info(
         log,
         "starting an etcd server",
-        etcd_version=VERSION,
+        etcd_version=config.behavior.version,
         git_sha=GIT_SHA,
         python_version=sys.version.split()[0],
         python_os=sys.platform,

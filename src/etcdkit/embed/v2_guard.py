@@ -22,7 +22,7 @@ def warn_of_open_v2(server: Server, config: Config) -> None:
 
 
 def is_v2_served(config: Config) -> bool:
-    return config.enable_v2 and config.v2_deprecation == V2_NOT_YET
+    return config.enable_v2 and config.v2_deprecation == V2_NOT_YET and config.behavior.has_v2_api
 
 
 def is_open_unasked(server: Server, config: Config) -> bool:

@@ -294,6 +294,7 @@ class Server:
             environment,
             settings,
             self.membership,
+            v2store=self.state.v2store,
             raft=self.raft,
             raft_loop=self.raft_loop,
             service=self.service,
@@ -491,7 +492,7 @@ class Server:
         self.raft_loop.tick()
 
     def _propose_v2_sync(self) -> None:
-        if not self.replay.is_running:
+        if not self.replay.is_running and self.settings.behavior.has_v2_api:
             self.v2_keys.propose_sync()
 
     def _run_slow_tasks(self) -> None:

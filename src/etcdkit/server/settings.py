@@ -75,6 +75,11 @@ class ServerSettings:
         return V3_5 if self.behave_as == AUTO else BEHAVIORS[self.behave_as]
 
     @property
+    def may_drop_v2_content(self) -> bool:
+        """Whether an upgrade to 3.6 may drop the keys, users and roles of the v2 API. A flag of `Config` allows it."""
+        return False
+
+    @property
     def election_ticks(self) -> int:
         return self.election_timeout_ms // self.heartbeat_interval_ms
 

@@ -90,10 +90,12 @@ def _build_membership(
         backend,
         cluster_id=recovered.cluster_id,
         learners_max=settings.max_learners,
+        behavior=settings.behavior,
         on_version=lambda previous, version: log_version(log, previous, version, **ids),
-        on_downgrade=lambda target: log_downgrade(log, target),
+        on_downgrade=lambda target: log_downgrade(log, target, settings.behavior),
     )
     membership.recover()
+    membership.adopt_store()
     if membership.downgrade_target:
-        warn_of_downgrade(log, membership.downgrade_target)
+        warn_of_downgrade(log, membership.downgrade_target, settings.behavior)
     return membership

@@ -30,9 +30,9 @@ def test_a_server_is_a_source_for_the_ops_pages(tmp_path: Path) -> None:
         async with running_server(tmp_path) as (server, _):
             source: OpsSource = ServerOps(server)
 
-            assert source.cluster_version() == "not_decided"
+            assert source.versions()["etcdcluster"] == "not_decided"
             await server.cluster.publish("one", ())
-            assert source.cluster_version() == "3.5.0"
+            assert source.versions()["etcdcluster"] == "3.5.0"
             assert (source.leader_id(), source.is_learner(), source.alarms()) == (server.member_id, False, [])
             assert source.health is server.metrics.health
 

@@ -176,7 +176,7 @@ def make_member(
     def wake() -> None:
         loop.call_soon_threadsafe(member.raft_loop.schedule)
 
-    recovered, backend = open_files(config, silent_logger(), folders, identity, wake)
+    config, recovered, backend = open_files(config, silent_logger(), folders, identity, wake)
     wal = WatchedWal(recovered.wal)
     snapshotter = WatchedSnapshotter(str(folders.snap))
     recovered.wal = wal  # type: ignore[assignment]

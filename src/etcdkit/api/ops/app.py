@@ -85,7 +85,7 @@ class _PlainEndpoints:
         self._source = source
 
     async def version(self, request: Request) -> Response:
-        return only_get(request) or json_response(version_body(self._source.cluster_version()))
+        return only_get(request) or json_response(version_body(self._source.versions()))
 
     async def debug_vars(self, request: Request) -> Response:
         refusal = only_get(request)

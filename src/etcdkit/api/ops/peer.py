@@ -1,13 +1,13 @@
 """The HTTP endpoints of the peer port: this member's version, the member list, and routes that are added to them.
 
-    build_peer_app(cluster_version, cluster_id, members, more_routes=[*lease_routes(...), *member_routes(...)])
+    build_peer_app(versions, cluster_id, members, more_routes=[*lease_routes(...), *member_routes(...)])
 
 Upstream: etcdserver/api/etcdhttp/peer.go.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime
 
 from starlette.requests import Request
@@ -20,7 +20,7 @@ from etcdkit.api.ops.responses import json_response, members_response, only_get,
 
 
 def build_peer_app(
-    cluster_version: Callable[[], str],
+    versions: Callable[[], Mapping[str, str]],
     cluster_id: str,
     members: Callable[[], Awaitable[Sequence[dict[str, object]]]],
     more_routes: Sequence[BaseRoute] = (),
@@ -28,7 +28,7 @@ def build_peer_app(
     """`members` returns each member as its JSON object; `more_routes` are the port's other endpoints."""
 
     async def version(request: Request) -> Response:
-        return only_get(request) or json_response(version_body(cluster_version()))
+        return only_get(request) or json_response(version_body(versions()))
 
     async def list_members(request: Request) -> Response:
         return only_get(request) or members_response(await members(), cluster_id)

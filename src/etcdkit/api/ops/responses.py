@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from starlette.requests import Request
 from starlette.responses import Response
-
-from etcdkit.base.version import VERSION
 
 NOT_FOUND_TEXT = "404 page not found"
 METHOD_NOT_ALLOWED_TEXT = "Method Not Allowed"
@@ -48,5 +46,5 @@ def members_response(members: Sequence[dict[str, object]], cluster_id: str) -> R
     return Response(body + "\n", headers={"Content-Type": "application/json", "X-Etcd-Cluster-ID": cluster_id})
 
 
-def version_body(cluster_version: str) -> str:
-    return f'{{"etcdserver":"{VERSION}","etcdcluster":"{cluster_version}"}}'
+def version_body(versions: Mapping[str, str]) -> str:
+    return json.dumps(versions, separators=(",", ":"))

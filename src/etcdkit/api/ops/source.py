@@ -20,8 +20,8 @@ class OpsSource(Protocol):
     def health(self) -> HealthCounts:
         """The counters of failed and successful health checks; /metrics shows them."""
 
-    def cluster_version(self) -> str:
-        """Return `3.5.0`, or `not_decided`."""
+    def versions(self) -> Mapping[str, str]:
+        """Return the content of /version."""
 
     def alarms(self) -> Sequence[RaisedAlarm]: ...
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from etcdkit.api.v3.dispatch import Dispatcher, unary
 from etcdkit.api.v3.header import HeaderEncoder
+from etcdkit.api.v3.interceptors.authentication import token_of
 from etcdkit.base.errors import MemberBadURLs
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.membership.reconfiguration import Reconfiguration
@@ -72,10 +73,10 @@ class ClusterApi:
         return self._answer(rpc_pb2.MemberUpdateResponse(members=map(_encode, members)))
 
     def _member_promote(self, call: Call, request: rpc_pb2.MemberPromoteRequest) -> None:
-        self._dispatcher.answer_later(call, self._promote(request.ID))
+        self._dispatcher.answer_later(call, self._promote(request.ID, token_of(call)))
 
-    async def _promote(self, member_id: int) -> bytes:
-        members = await self._reconfiguration.promote_member(member_id)
+    async def _promote(self, member_id: int, token: bytes | None) -> bytes:
+        members = await self._reconfiguration.promote_member(member_id, token)
         return self._answer(rpc_pb2.MemberPromoteResponse(members=map(_encode, members)))
 
     def _checked_urls(self, urls: Iterable[str]) -> Sequence[str]:

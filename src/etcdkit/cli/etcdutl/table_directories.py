@@ -44,7 +44,7 @@ DIRECTORY_COMMANDS: Final = (
     Command(
         "export-data-dir",
         "<new directory>",
-        "Makes a data directory for etcd 3.5 from that of a stopped member",
+        "Makes a data directory for Go's etcd from that of a stopped member",
         flags=(DATA_DIR, WAL_DIR),
         module="export_data_dir",
         required=("data-dir",),

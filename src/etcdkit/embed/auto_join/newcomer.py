@@ -37,7 +37,7 @@ from etcdkit.embed.auto_join.survey import HasData, NoData, NoReply, PeerReply, 
 from etcdkit.embed.auto_join.tickets import Tickets, TicketStore
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster, RemoteCluster
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.bootstrap.version_check import Ask, is_compatible
+from etcdkit.server.bootstrap.version_check import Ask, choose_version
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import Member
 
@@ -191,10 +191,13 @@ class Newcomer:
             member_id, members = await self._client.add_learner(url, self._urls)
         except EtcdError as error:
             raise MustWait(f"{url} did not change the members: {error.text}") from None
-        await self._check_version(helper)  # without this member, the others may have raised the cluster's version
+        # Again: without this member, the others may have raised the cluster's version.
+        version = await self._check_version(helper)
         log_info(self._log, "auto-join: starting as a learner", local_member_id=format_id(member_id))
         members = tuple(sorted(members, key=lambda member: member.id))
-        joined = ExistingCluster(member_id=member_id, cluster_id=cluster.cluster_id, members=members, remotes=members)
+        joined = ExistingCluster(
+            member_id=member_id, cluster_id=cluster.cluster_id, members=members, remotes=members, version=version
+        )
         return replace(self._identity, existing_cluster=joined, is_new_cluster=False)
 
     async def _reach_quorum(self, views: Sequence[HasData]) -> tuple[Member, str, RemoteCluster]:
@@ -231,9 +234,12 @@ class Newcomer:
                 )
         return similar[0] if similar else None
 
-    async def _check_version(self, helper: Member) -> None:
-        if not await is_compatible([helper], 0, self._log, self._ask):
+    async def _check_version(self, helper: Member) -> str:
+        """Return the version with which this member joins."""
+        behavior = await choose_version([helper], 0, self._settings.behave_as, self._log, self._ask)
+        if behavior is None:
             raise MustWait(f"{_show(helper)} reports no cluster version that this member can join; see --behave-as")
+        return behavior.cluster_version
 
 
 def _hash_plan(identity: Identity) -> str:

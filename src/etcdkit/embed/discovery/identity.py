@@ -77,7 +77,9 @@ async def _of_join(config: Config, cluster: Cluster, log: logging.Logger, ask: A
     if config.has_discovery_service:
         raise StartError("discovery URL should not be set when joining existing initial cluster")
     try:
-        existing_cluster = await join(plan_members(cluster, config.cluster_token), config.name, log, ask)
+        existing_cluster = await join(
+            plan_members(cluster, config.cluster_token), config.name, log, ask, behave_as=config.behave_as
+        )
     except JoinRefused as error:
         raise StartError(str(error)) from None
     return dataclasses.replace(_identity(config, cluster), existing_cluster=existing_cluster, is_new_cluster=False)

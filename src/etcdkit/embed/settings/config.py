@@ -101,7 +101,8 @@ class Config(ServerSettings):
     enable_v2: bool = _NOT_GIVEN  # Unlike in etcd, it is on by default.
     is_enable_v2_given: bool = _NOT_GIVEN  # Whether the user has set it; that follows from `enable_v2`.
     enable_v2v3: str = ""
-    v2_deprecation: str = V2_NOT_YET
+    v2_deprecation: str = _NOT_GIVEN  # V2_NOT_YET by default; that has no effect from 3.6 on.
+    is_v2_deprecation_given: bool = _NOT_GIVEN
 
     # Security
     cert_file: str = ""
@@ -190,9 +191,17 @@ class Config(ServerSettings):
             object.__setattr__(self, "is_enable_v2_given", self.enable_v2 is not _NOT_GIVEN)
         if self.enable_v2 is _NOT_GIVEN:
             object.__setattr__(self, "enable_v2", True)
+        if self.is_v2_deprecation_given is _NOT_GIVEN:
+            object.__setattr__(self, "is_v2_deprecation_given", self.v2_deprecation is not _NOT_GIVEN)
+        if self.v2_deprecation is _NOT_GIVEN:
+            object.__setattr__(self, "v2_deprecation", V2_NOT_YET)
         for name, is_enabled in parse_gates(self.feature_gates).items():
             if name in GATES:
                 object.__setattr__(self, GATES[name].field, is_enabled)
+
+    @property
+    def may_drop_v2_content(self) -> bool:
+        return self.v2_deprecation == V2_SKIP_CHECK
 
     @property
     def data_path(self) -> Path:

@@ -7,6 +7,8 @@
 Each member of the new cluster restores the same snapshot with the same member list, under its own name. Both this
 program and etcd can start from such a directory: this program imports the bbolt file.
 
+The database keeps its cluster version, which `--behave-as=auto` follows.
+
 Instead of a snapshot, the source may be the data directory of a stopped member. Then all
 keys that can still be read are restored (`server.repair.rescue`), also those of the v2 API.
 
@@ -88,16 +90,16 @@ def restore(
             _make_private(folder)
         with ExitStack() as stack:
             source: Source
-            v2store = V2Store()
+            v2store, version = V2Store(), ""
             if snapshot.is_dir():
                 scratch = data_dir / "member" / "rescue.tmp"
                 damaged = DataDir(snapshot, source_wal_dir)
                 rescued = stack.enter_context(rescue(damaged, scratch, apply_uncertain=apply_uncertain))
                 on_rescued(rescued)
-                source, v2store = rescued.database, rescued.v2store
+                source, v2store, version = rescued.database, rescued.v2store, rescued.version
             else:
                 source = stack.enter_context(BoltReader(snapshot))
-            _write_database(source, snap_dir / "db", new_cluster, bump_revision, on_bump)
+            _write_database(source, snap_dir / "db", new_cluster, version, bump_revision, on_bump)
         on_database()
         point = _write_snap(snap_dir, new_cluster, v2store, on_member)
         _write_log(wal_dir, new_cluster, point)
@@ -131,8 +133,14 @@ def _as_list(digest: bytes) -> str:
 
 
 def _write_database(
-    source: Source, target: Path, new_cluster: NewCluster, bump_revision: int, on_bump: Callable[[int, int], None]
+    source: Source,
+    target: Path,
+    new_cluster: NewCluster,
+    version: str,
+    bump_revision: int,
+    on_bump: Callable[[int, int], None],
 ) -> None:
+    """`version` replaces the cluster version of the source, unless it is ""."""
     names = buckets.NAMES
     known = {key: value for items in source.iterate(names[buckets.META]) for key, value in items}
     if bump_revision:
@@ -144,10 +152,14 @@ def _write_database(
     known[meta.CONSISTENT_INDEX] = meta.encode_u64(len(new_cluster.members))
     known[meta.TERM] = meta.encode_u64(FIRST_TERM)
     known[meta.CONF_STATE] = meta.encode_conf_state(_conf_state(new_cluster))
+    replaced: dict[bytes, list[Item]] = {}
+    if version:
+        replaced[names[buckets.CLUSTER]] = [(records.CLUSTER_VERSION, version.encode())]
+        known.pop(meta.STORAGE_VERSION, None)  # the first start writes the right one
     members: list[Item] = [
         (records.encode_member_id(member.id), member.to_json().encode()) for member in new_cluster.members
     ]
-    replaced = {
+    replaced |= {
         names[buckets.META]: sorted(known.items()),
         names[buckets.MEMBERS]: sorted(members),
         names[buckets.MEMBERS_REMOVED]: [],

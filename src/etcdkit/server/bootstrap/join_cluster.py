@@ -16,10 +16,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from etcdkit.base.behavior import AUTO
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.server.bootstrap.url_match import wait_difference
-from etcdkit.server.bootstrap.version_check import Ask, is_compatible
+from etcdkit.server.bootstrap.version_check import Ask, choose_version
 from etcdkit.state.members import Member
 from etcdkit.transport.http1.fetch import fetch
 
@@ -43,6 +44,7 @@ class ExistingCluster:
     cluster_id: int
     members: tuple[Member, ...]  # as described by --initial-cluster, with the cluster's ids; sorted by id
     remotes: tuple[Member, ...]  # the same members, as the cluster knows them; sorted by id
+    version: str = ""  # with which this member joins, like 3.6.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +76,9 @@ async def is_bootstrapped(members: Sequence[Member], member_id: int, ask: Ask = 
     return any(member.id == member_id and member.client_urls for member in cluster.members)
 
 
-async def join(members: Sequence[Member], name: str, log: logging.Logger, ask: Ask = fetch) -> ExistingCluster:
+async def join(
+    members: Sequence[Member], name: str, log: logging.Logger, ask: Ask = fetch, *, behave_as: str = AUTO
+) -> ExistingCluster:
     """Return the ids for the member `name` of the cluster that `members` describe. Raise JoinRefused."""
     own = next(member for member in members if member.name == name)
     try:
@@ -86,9 +90,16 @@ async def join(members: Sequence[Member], name: str, log: logging.Logger, ask: A
     except JoinRefused as error:
         raise JoinRefused(f"error validating peerURLs {cluster}: {error}") from None
     member_id = next(member.id for member in known if member.name == name)
-    if not await is_compatible(known, member_id, log, ask):
+    behavior = await choose_version(known, member_id, behave_as, log, ask)
+    if behavior is None:
         raise JoinRefused("incompatible with current running cluster")
-    return ExistingCluster(member_id=member_id, cluster_id=cluster.cluster_id, members=known, remotes=cluster.members)
+    return ExistingCluster(
+        member_id=member_id,
+        cluster_id=cluster.cluster_id,
+        members=known,
+        remotes=cluster.members,
+        version=behavior.cluster_version,
+    )
 
 
 def _urls_of_others(members: Iterable[Member], member_id: int) -> list[str]:

@@ -3,6 +3,7 @@
     new cluster   WAL with one ConfChangeAddNode for each member, term 1 (see `new_cluster`)
     join          WAL with the ids from the existing cluster, and an empty log: the leader fills it (see `join_cluster`)
     restart       newest .snap that the WAL mentions -> v2 store, membership; then the WAL's entries after the snapshot
+                  from 3.6 on, the store can replace a missing .snap (see `snapshot_from_store`)
     import        a bbolt `db` of a Go member, and no store of ours: imported first, then like a restart
     forced        a restart, after which the member is the only one of its cluster (see `force_new_cluster`)
 
@@ -30,6 +31,8 @@ from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.server.bootstrap.snapshot_from_store import find_snapshot_in_store
+from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
@@ -94,6 +97,8 @@ class Recovered:
     members: tuple[ClusterMember, ...] = ()  # for a new member only; a restarted one has them in its v2 store
     # Members of the joined cluster: they send messages to this member before its log contains them.
     remotes: tuple[ClusterMember, ...] = ()
+    joined_version: str = ""  # the version with which this member has just joined
+    is_snapshot_unsaved: bool = False  # `snapshot` was made from the store, and has no file
     is_forced: bool = False
     discarded_count: int = 0  # entries that a forced restart dropped
 
@@ -106,6 +111,11 @@ class Recovered:
         if self.entries:
             storage.append(self.entries)
         return storage
+
+    @property
+    def is_just_restored(self) -> bool:
+        """Whether the files are those of a restore, and the new cluster has had no election yet."""
+        return not self.snapshot.is_empty() and self.hard_state.term == 1
 
     @property
     def is_alone(self) -> bool:
@@ -137,10 +147,7 @@ def recover(folders: Folders, identity: Identity, *, unsafe_no_fsync: bool = Fal
 
 
 def prepare_backend(backend: ServerBackend) -> None:
-    """Make the store look like that of etcd 3.5 after a start."""
-    # A snapshot of 3.6 or later brings it. In our own snapshots it would claim a version that they do not have.
-    if backend.get(buckets.META, meta.STORAGE_VERSION) is not None:
-        backend.delete(buckets.META, meta.STORAGE_VERSION)
+    """Make the store look like that of etcd after a start."""
     if backend.get(buckets.AUTH, AUTH_REVISION_KEY) is None:
         backend.put(buckets.AUTH, AUTH_REVISION_KEY, meta.encode_u64(1))
     backend.end_batch()
@@ -212,6 +219,7 @@ def _join(
         is_new=True,
         members=existing_cluster.members,
         remotes=existing_cluster.remotes,
+        joined_version=existing_cluster.version,
     )
 
 
@@ -228,13 +236,19 @@ def _write_new_cluster(wal: Wal, new_cluster: NewCluster, entries: list[Entry]) 
 
 
 def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, unsafe_no_fsync: bool) -> Recovered:
-    snapshot = snapshotter.load_newest_available(valid_snapshot_entries(str(folders.wal))) or Snapshot()
+    recorded = valid_snapshot_entries(str(folders.wal))
+    snapshot = snapshotter.load_newest_available(recorded) or Snapshot()
+    start, of_store = WalSnapshot(index=snapshot.index, term=snapshot.term), None
+    if recorded and snapshot.index < recorded[-1].index:
+        of_store = find_snapshot_in_store(DataDir(folders.member.parent))
+        if of_store is not None and of_store.index >= recorded[-1].index:
+            start, snapshot = recorded[-1], of_store
     v2store = V2Store()
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
-    wal, contents = Wal.open(
-        str(folders.wal), WalSnapshot(index=snapshot.index, term=snapshot.term), unsafe_no_fsync=unsafe_no_fsync
-    )
+    wal, contents = Wal.open(str(folders.wal), start, unsafe_no_fsync=unsafe_no_fsync)
+    if snapshot is of_store:
+        _skip_applied(contents, start, snapshot)
     # Only after the log was locked: before, these files could belong to a running member.
     snapshotter.remove_orphans()
     metadata = etcdserver_pb2.Metadata.FromString(contents.metadata)
@@ -254,7 +268,19 @@ def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, uns
         entries=contents.entries,
         v2store=v2store,
         is_new=False,
+        is_snapshot_unsaved=snapshot is of_store,
     )
+
+
+def _skip_applied(contents: WalContents, start: WalSnapshot, snapshot: Snapshot) -> None:
+    """Let the entries begin after a snapshot that was made from the store. Updates `contents` and `snapshot`.
+
+    If the log ends before the store's index, the snapshot is put there, and `check_backend` refuses the start.
+    """
+    count = snapshot.index - start.index
+    last = contents.entries[:count][-1] if count and contents.entries else start
+    snapshot.index, snapshot.term = last.index, last.term
+    del contents.entries[:count]
 
 
 def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb2.Metadata, identity: Identity) -> None:

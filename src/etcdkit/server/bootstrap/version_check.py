@@ -3,6 +3,7 @@
     usually                      3.0 .. our own version
     during a downgrade           the minor version after ours: the cluster still has it, and is going down to ours
 
+With `--behave-as=auto`, our own version is that of the cluster.
 Members that do not answer are ignored: they may be down.
 
 Upstream: server/etcdserver/cluster_util.go (isCompatibleWithCluster).
@@ -16,11 +17,12 @@ import re
 from collections.abc import Sequence
 from typing import Final, Protocol
 
+from etcdkit.base.behavior import AUTO, BEHAVIORS, Behavior
 from etcdkit.base.go_text import FALSE_TEXTS, TRUE_TEXTS
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
-from etcdkit.base.version import CLUSTER_VERSION
 from etcdkit.state.members import Member
+from etcdkit.state.members.versions import behavior_of
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 
 VERSION_PATH: Final = "/version"
@@ -29,7 +31,7 @@ DOWNGRADE_PATH: Final = "/downgrade/enabled"
 CLUSTER_VERSION_MIN: Final = (3, 0, 0)
 # Upstream limits only the time to connect; a member that takes longer than this counts as down.
 ASK_SECONDS_MAX: Final = 10.0
-_VERSION: Final = re.compile(r"(\d+)\.(\d+)\.(\d+)(?:[-+].*)?", re.ASCII)
+_VERSION: Final = re.compile(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})(?:[-+].*)?", re.ASCII)
 
 Version = tuple[int, int, int]
 
@@ -40,11 +42,27 @@ class Ask(Protocol):
     async def __call__(self, url: str, *, timeout_seconds: float | None) -> HttpAnswer: ...
 
 
-async def is_compatible(members: Sequence[Member], member_id: int, log: logging.Logger, ask: Ask = fetch) -> bool:
-    """Return whether `member_id`, with this program's version, may join the others."""
+async def choose_version(
+    members: Sequence[Member], member_id: int, behave_as: str, log: logging.Logger, ask: Ask = fetch
+) -> Behavior | None:
+    """Return the version with which `member_id` joins the others; None if it may not."""
     others = [member for member in members if member.id != member_id]
     texts = [(member, await _ask_cluster_version(member, log, ask)) for member in others]
-    lowest, highest = allowed_range(is_downgrading=await _ask_downgrade(others, log, ask))
+    newest = max(filter(None, (parse_version(text or "") for _, text in texts)), default=CLUSTER_VERSION_MIN)
+    behavior = behavior_of(_text(newest)) if behave_as == AUTO else BEHAVIORS[behave_as]
+    is_downgrading = await _ask_downgrade(others, log, ask)
+    if _are_in_range(texts, *allowed_range(behavior, is_downgrading=is_downgrading), log):
+        return behavior
+    if is_downgrading:
+        log_warn(log, "a downgrade is enabled; add the member when it has ended, or after `etcdctl downgrade cancel`")
+    elif (name := f"{newest[0]}.{newest[1]}") in BEHAVIORS:
+        log_warn(log, f"the cluster has version {name}; join it with --behave-as=auto or --behave-as={name}")
+    return None
+
+
+def _are_in_range(
+    texts: Sequence[tuple[Member, str | None]], lowest: Version, highest: Version, log: logging.Logger
+) -> bool:
     found = False
     for member, text in texts:
         if text is None:
@@ -69,9 +87,9 @@ async def is_compatible(members: Sequence[Member], member_id: int, log: logging.
     return found
 
 
-def allowed_range(*, is_downgrading: bool) -> tuple[Version, Version]:
+def allowed_range(behavior: Behavior, *, is_downgrading: bool) -> tuple[Version, Version]:
     """Return the lowest and the highest cluster version that this version can join."""
-    own = parse_version(CLUSTER_VERSION)
+    own = parse_version(behavior.cluster_version)
     assert own is not None
     if is_downgrading:
         next_one = (own[0], own[1] + 1, 0)

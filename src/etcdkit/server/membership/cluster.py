@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 
+from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import RequestIdGenerator, format_id
 from etcdkit.base.log import log_info, log_warn
@@ -32,6 +33,8 @@ from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.requests.service import Service
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
+from etcdkit.state.members.versions import MinorVersion, parse_version
+from etcdkit.state.v2store import V2Store
 
 
 class ClusterAdministration:
@@ -43,6 +46,7 @@ class ClusterAdministration:
         settings: ServerSettings,
         membership: ClusterMembership,
         *,
+        v2store: V2Store,
         raft: RaftNode,
         raft_loop: RaftLoop,
         service: Service,
@@ -54,7 +58,9 @@ class ClusterAdministration:
         loop, log, fetch = environment.loop, environment.log, environment.fetch
         timeout_seconds = settings.request_timeout_seconds
         self._service = service
-        self._publisher = MembershipPublisher(service, peers.newer)
+        self._publisher = MembershipPublisher(service, peers.newer, settings, v2store)
+        self._newer = peers.newer
+        self._has_told_of_newer = False
         self._membership = membership
         self._member_id = member_id
         self._log = log
@@ -100,11 +106,12 @@ class ClusterAdministration:
             log=log,
         )
         self.downgrades = Downgrades(self._service, self._membership, log)
+        name = "etcdserver" if settings.behavior.lowers_version_first else "etcdcluster"
         self._downgrade_monitor = DowngradeMonitor(
             self.downgrades,
             raft=raft,
             membership=self._membership,
-            ask_cluster_versions=PeerVersions(fetch, timeout_seconds=timeout_seconds, name="etcdcluster"),
+            ask_versions=PeerVersions(fetch, timeout_seconds=timeout_seconds, name=name),
             member_id=self._member_id,
             check_seconds=settings.downgrade_check_time_seconds,
             log=log,
@@ -112,10 +119,25 @@ class ClusterAdministration:
 
     def start(self, tasks: TaskOwner) -> None:
         """Watch over the versions from now on."""
-        tasks.start(self.versions.run())
+        tasks.start(self.versions.run(self._tell_of_newer))
         tasks.start(self._downgrade_monitor.run())
         if self.leader_placement.is_enabled:
             tasks.start(self.leader_placement.run())
+
+    def _tell_of_newer(self) -> None:
+        """Log once that newer members wait for this one: unlike with Go's etcd, no new program upgrades it."""
+        own = parse_version(self._membership.behavior.version)
+        following = MinorVersion(own.major, own.minor + 1)
+        if self._has_told_of_newer or self._membership.downgrade_target or str(following) not in BEHAVIORS:
+            return
+        if (member := self._newer.find(following)) is not None:
+            self._has_told_of_newer = True
+            log_warn(
+                self._log,
+                f"another member has a newer version, and the cluster stays at {own} while this one behaves as {own}; "
+                f"to upgrade the cluster, restart this member with --behave-as={following}",
+                remote_member_id=format_id(member.id),
+            )
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         if leader_id:

@@ -1,9 +1,10 @@
 """Cluster version monitor: the leader sets the cluster version to that of the oldest member.
 
-    new leader, then every 4 s:  /version of all members -> the oldest -> PUT /0/version if that is an upgrade
+    new leader, then every 4 s:  /version of all members -> the oldest -> proposed if that is an upgrade
 
 If a member does not answer, the version does not change; but a cluster without a version gets the lowest possible one,
-so that members can join it. The version never goes down, except to the target of a downgrade.
+so that members can join it. The version never goes down, except to the target of a downgrade. A leader of 3.5
+waits with that until a member has the target version; a later one does it at once, so that older members can start.
 
 Upstream: server/etcdserver/server.go (monitorVersions), cluster_util.go (decideClusterVersion).
 """
@@ -18,7 +19,6 @@ from typing import Final, Protocol
 from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.version import VERSION
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.versions import CLUSTER_VERSION_MIN, MinorVersion, is_valid_change, parse_version
@@ -57,8 +57,8 @@ class VersionMonitor:
         self._wake = asyncio.Event()
         self._ask_versions = ask_versions
 
-    async def run(self) -> None:
-        """Check the version regularly until cancelled."""
+    async def run(self, on_look: Callable[[], None] = lambda: None) -> None:
+        """Check the version regularly until cancelled. `on_look` is called each time, also on a follower."""
         while True:
             try:
                 async with asyncio.timeout(MONITOR_SECONDS):
@@ -66,6 +66,7 @@ class VersionMonitor:
             except TimeoutError:
                 pass
             self._wake.clear()
+            on_look()
             await self.look()
 
     def wake(self) -> None:
@@ -76,12 +77,19 @@ class VersionMonitor:
         """Check now, if this member leads. Return after a new version was applied, or its proposal has failed."""
         if not self._raft.is_leader:
             return
-        decided = decide_version(await self._ask_everybody(), self._log)
-        current = self._membership.version
+        behavior = self._membership.behavior
+        decided = decide_version(await self._ask_everybody(), behavior.version, self._log)
+        current, target = self._membership.version, self._membership.downgrade_target
+        if target and current and decided is not None and behavior.lowers_version_first:
+            if decided.minor > parse_version(target).minor + 1:
+                text = "Cannot downgrade from minimal-server-version to downgrade-target"
+                log_warn(self._log, text, downgrade_target=target, minimal_server_version=decided.full)
+                return
+            decided = parse_version(target)
         if not current:
             await self._set_version(CLUSTER_VERSION_MIN if decided is None else decided.full)
         elif decided is not None and is_valid_change(
-            current=parse_version(current), decided=decided, downgrade_target=self._membership.downgrade_target
+            current=parse_version(current), decided=decided, downgrade_target=target
         ):
             await self._set_version(decided.full)
 
@@ -89,16 +97,17 @@ class VersionMonitor:
         others = [member for member in self._membership.get_members() if member.id != self._member_id]
         answers = dict(await self._ask_versions(others)) if others else {}
         versions: dict[int, str | None] = {member.id: answers.get(member.id) for member in others}
-        versions[self._member_id] = VERSION
+        versions[self._member_id] = self._membership.behavior.version
         return versions
 
     async def _set_version(self, version: str) -> None:
         shown = str(parse_version(version))
+        api = "v2" if self._membership.behavior.publishes_by_v2 else "v3"
         if self._membership.version:
             before = str(parse_version(self._membership.version))
-            log_info(self._log, "updating cluster version using v2 API", **{"from": before, "to": shown})
+            log_info(self._log, f"updating cluster version using {api} API", **{"from": before, "to": shown})
         else:
-            log_info(self._log, "setting up initial cluster version using v2 API", cluster_version=shown)
+            log_info(self._log, f"setting up initial cluster version using {api} API", cluster_version=shown)
         try:
             await self._publisher.publish_version(version)
         except Stopped as error:
@@ -109,9 +118,9 @@ class VersionMonitor:
             log_info(self._log, "cluster version is updated", cluster_version=shown)
 
 
-def decide_version(versions: Mapping[int, str | None], log: logging.Logger) -> MinorVersion | None:
+def decide_version(versions: Mapping[int, str | None], local: str, log: logging.Logger) -> MinorVersion | None:
     """Return the oldest of the members' versions; None if one of them is unknown."""
-    own = parse_version(VERSION)
+    own = parse_version(local)
     decided: MinorVersion | None = None
     for member_id, text in sorted(versions.items()):
         if text is None:
@@ -123,6 +132,6 @@ def decide_version(versions: Mapping[int, str | None], log: logging.Logger) -> M
             log_warn(log, "failed to parse server version of remote member", **about, error=str(error))
             return None
         if version > own:
-            log_warn(log, "leader found higher-versioned member", local_member_version=VERSION, **about)
+            log_warn(log, "leader found higher-versioned member", local_member_version=local, **about)
         decided = version if decided is None else min(decided, version)
     return decided

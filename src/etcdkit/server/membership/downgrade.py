@@ -59,7 +59,7 @@ class Downgrades:
 
     async def validate(self, version: str) -> str:
         await self._check(version)
-        return self._membership.version
+        return self._shown_version()
 
     async def enable(self, version: str, auth_info: AuthInfo | None = None) -> str:
         try:
@@ -68,14 +68,19 @@ class Downgrades:
         except EtcdError as error:
             log_warn(self._log, "reject downgrade request", error=error.text)
             raise
-        return self._membership.version
+        return self._shown_version()
 
     async def cancel(self, auth_info: AuthInfo | None = None) -> str:
         await self._proposer.wait_linearizable()
-        if not self._membership.downgrade_target:
+        if self._membership.downgrade_target:
+            await self._set(membership_pb2.DowngradeInfoSetRequest(enabled=False), auth_info)
+        elif self._membership.behavior.refuses_needless_cancel:
             raise NoInflightDowngrade
-        await self._set(membership_pb2.DowngradeInfoSetRequest(enabled=False), auth_info)
-        return self._membership.version
+        return self._shown_version()
+
+    def _shown_version(self) -> str:
+        version = self._membership.version
+        return version.removesuffix(".0") if self._membership.behavior.has_short_downgrade_version else version
 
     async def _check(self, version: str) -> MinorVersion:
         target = parse_target(version)

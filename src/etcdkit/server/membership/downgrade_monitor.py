@@ -1,6 +1,7 @@
 """Downgrade monitor: the leader cancels a downgrade once all members have the target version.
 
-Every `--downgrade-check-time` the leader asks the others for the cluster version that they know.
+Every `--downgrade-check-time` the leader asks the others for their version. A leader of 3.5 asks for the cluster
+version that they know instead.
 
 Upstream: EtcdServer.monitorDowngrade.
 """
@@ -29,7 +30,7 @@ class DowngradeMonitor:
         *,
         raft: RaftStatus,
         membership: ClusterMembership,
-        ask_cluster_versions: AskVersions,
+        ask_versions: AskVersions,
         member_id: int,
         check_seconds: float,
         log: logging.Logger,
@@ -37,7 +38,7 @@ class DowngradeMonitor:
         self._downgrades = downgrades
         self._raft = raft
         self._membership = membership
-        self._ask = ask_cluster_versions
+        self._ask = ask_versions
         self._member_id = member_id
         self._check_seconds = check_seconds
         self._log = log
@@ -63,7 +64,8 @@ class DowngradeMonitor:
         others = [member for member in self._membership.get_members() if member.id != self._member_id]
         answers = dict(await self._ask(others)) if others else {}
         versions = {member.id: answers.get(member.id) for member in others}
-        versions[self._member_id] = self._membership.version
+        behavior = self._membership.behavior
+        versions[self._member_id] = behavior.version if behavior.lowers_version_first else self._membership.version
         return all(self._is_at(target, member_id, version) for member_id, version in sorted(versions.items()))
 
     def _is_at(self, target: str, member_id: int, version: str | None) -> bool:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import logging
 
+from etcdkit.base.behavior import Behavior
 from etcdkit.base.ids import format_id
 from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn
-from etcdkit.base.version import VERSION
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.state.members import MembershipChange
 from etcdkit.state.members.change import ADDED, PROMOTED, REMOVED, UPDATED
@@ -61,15 +61,15 @@ def log_version(log: logging.Logger, previous: str, version: str, *, cluster_id:
         log_info(log, "set initial cluster version", **ids, cluster_version=now)
 
 
-def log_downgrade(log: logging.Logger, target_version: str) -> None:
-    """Log that a downgrade to `target_version` is enabled."""
-    log_info(log, "The server is ready to downgrade", target_version=target_version, server_version=VERSION)
+def log_downgrade(log: logging.Logger, target_version: str, behavior: Behavior) -> None:
+    """Log that this member may be replaced by one of `target_version`."""
+    log_info(log, "The server is ready to downgrade", target_version=target_version, server_version=behavior.version)
 
 
-def warn_of_downgrade(log: logging.Logger, target_version: str) -> None:
+def warn_of_downgrade(log: logging.Logger, target_version: str, behavior: Behavior) -> None:
     """Log, at the start of a member, that a downgrade is still enabled."""
     text = "a downgrade is enabled; `etcdctl downgrade cancel` ends it"
-    log_warn(log, text, target_version=target_version, server_version=VERSION)
+    log_warn(log, text, target_version=target_version, server_version=behavior.version)
 
 
 def log_local_member(log: logging.Logger, recovered: Recovered) -> None:

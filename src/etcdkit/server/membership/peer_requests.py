@@ -183,8 +183,13 @@ class PromotionForwarding:
         self._clock = clock
         self._timeout_seconds = timeout_seconds
 
-    async def __call__(self, member_id: int) -> tuple[Member, ...]:
-        """Return the members after the promotion. Raise EtcdError: the leader's refusal, NoLeader or Timeout."""
+    async def __call__(self, member_id: int, token: bytes | None = None) -> tuple[Member, ...]:
+        """Return the members after the promotion. Raise EtcdError: the leader's refusal, NoLeader or Timeout.
+
+        `token` is that of the client: a leader of Go's etcd checks its permission again.
+        """
+        text = (token or b"").decode("latin-1")
+        headers = {"Authorization": text} if text and text.isascii() and text.isprintable() else {}
         deadline = self._clock() + self._timeout_seconds
         error: EtcdError = NoLeader()
         while (left := deadline - self._clock()) > 0:
@@ -193,15 +198,20 @@ class PromotionForwarding:
                 error = Timeout()
             for url in urls:
                 try:
-                    return await self._ask(f"{url}/members/promote/{member_id}", max(0.0, left))
+                    return await self._ask(f"{url}/members/promote/{member_id}", headers, max(0.0, left))
                 except (OSError, PeerFailed):
                     left = deadline - self._clock()
             await asyncio.sleep(RETRY_SECONDS)
         raise error
 
-    async def _ask(self, url: str, timeout_seconds: float) -> tuple[Member, ...]:
+    async def _ask(self, url: str, headers: dict[str, str], timeout_seconds: float) -> tuple[Member, ...]:
         answer = await self._fetch(
-            url, method="POST", body=b"", headers={}, timeout_seconds=timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
+            url,
+            method="POST",
+            body=b"",
+            headers=headers,
+            timeout_seconds=timeout_seconds,
+            body_bytes_max=ANSWER_BYTES_MAX,
         )
         if answer.status == 408:
             raise Timeout

@@ -58,7 +58,7 @@ WAITING_CHANGES_MAX: Final = 1000
 
 Members = tuple[Member, ...]
 # Asks the leader, over the peer port, to promote the learner with this id. Raise EtcdError.
-ForwardPromotion = Callable[[int], Awaitable[Members]]
+ForwardPromotion = Callable[[int, bytes | None], Awaitable[Members]]
 
 
 class Reconfiguration:
@@ -116,12 +116,12 @@ class Reconfiguration:
     async def update_member(self, member_id: int, peer_urls: Sequence[str]) -> Members:
         return await self._change(update_change(member_id, tuple(peer_urls)))
 
-    async def promote_member(self, member_id: int) -> Members:
+    async def promote_member(self, member_id: int, token: bytes | None = None) -> Members:
         """Promote a learner to a voter. Only the leader knows whether it is ready: other members ask the leader."""
         try:
             members = await self.promote_as_leader(member_id)
         except NotLeader:
-            return await self._forward_promotion(member_id)
+            return await self._forward_promotion(member_id, token)
         except EtcdError as error:
             self.promotions_failed[error.text] = self.promotions_failed.get(error.text, 0) + 1
             raise

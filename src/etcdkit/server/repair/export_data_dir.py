@@ -1,4 +1,4 @@
-"""Exports a stopped member for Go's etcd 3.5: a new data directory with the same member in it.
+"""Exports a stopped member for Go's etcd: a new data directory with the same member in it.
 
     member/store        -> member/snap/db    as a bbolt file: keys, leases, users, alarms, members
     member/snap/*.snap  -> the same          the newest one that the log records: members, keys of the v2 API
@@ -7,6 +7,9 @@
 The member keeps its ids, so it goes on in its cluster, and the two directories must not both be started. The log is
 written last, and under its final name only when it is complete: without it, etcd does not take the directory for that
 member.
+
+Etcd stops at a cluster version above its own, also at one that it replays. So the export needs the highest version that
+is in its files. After a downgrade, that is the cluster's version once the member has made its snapshot.
 """
 
 from __future__ import annotations
@@ -14,57 +17,78 @@ from __future__ import annotations
 import os
 import shutil
 from pathlib import Path
+from typing import NamedTuple
 
+from etcdkit.base.behavior import Behavior
 from etcdkit.base.invariant import StorageError
+from etcdkit.pb.raft_values import Entry
+from etcdkit.server.bootstrap.own_version import find_versions
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.state.members.membership import VERSION_PATH
+from etcdkit.state.members.versions import behavior_of, parse_version
+from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
+from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from etcdkit.storage.schema import buckets, meta
+from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files, valid_snapshot_entries
 from etcdkit.storage.wal.names import list_segments, select_segments
 
 
-def export_data_dir(source: DataDir, target: Path) -> None:
+class Exported(NamedTuple):
+    """The versions of an export."""
+
+    needed: Behavior  # the oldest etcd that starts on it
+    of_cluster: Behavior
+
+
+def export_data_dir(source: DataDir, target: Path) -> Exported:
     """Write the new directory. Raise StorageError or OSError; then nothing of it is left."""
     if not source.has_store:
-        raise StorageError(f"{source.path} has no member/store: etcd 3.5 starts on it as it is")
+        raise StorageError(f"{source.path} has no member/store: Go's etcd starts on it as it is")
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise StorageError(f"{target} exists already, and is not an empty directory")
     was_there = target.exists()
     with source.lock():
         try:
-            _export(source, DataDir(target))
+            return _export(source, DataDir(target))
         except BaseException:
             shutil.rmtree(target / "member" if was_there else target, ignore_errors=True)
             raise
 
 
-def _export(source: DataDir, target: DataDir) -> None:
+def _export(source: DataDir, target: DataDir) -> Exported:
     recorded = valid_snapshot_entries(os.fspath(source.wal))
     snapshot = find_snapshot(source, [(each.term, each.index) for each in recorded])
     files.make_directory(os.fspath(target.snap))
     with StoreReader(source.store) as reader:
-        index = meta.decode_u64(dict(_read_meta(reader)).get(meta.CONSISTENT_INDEX))
+        stored = _read_bucket(reader, buckets.CLUSTER).get(records.CLUSTER_VERSION, b"").decode()
+        index = meta.decode_u64(_read_bucket(reader, buckets.META).get(meta.CONSISTENT_INDEX))
         if index < snapshot.index:
             raise StorageError(
                 f"the store is at index {index}, older than the snapshot at index {snapshot.index}: "
                 "start the member once, so that it finishes what it received"
             )
         rewrite_bolt(reader, target.db, {})
+    v2store = V2Store()
     if not snapshot.is_empty():
+        v2store.recovery(snapshot.data)
         Snapshotter(os.fspath(target.snap)).save(snapshot)
     files.sync_directory(os.fspath(target.snap))
-    _copy_log(source.wal, target.wal, WalSnapshot(snapshot.index, snapshot.term), index)
+    entries = _copy_log(source.wal, target.wal, WalSnapshot(snapshot.index, snapshot.term), index)
+    logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
+    versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
+    return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1])
 
 
-def _read_meta(reader: StoreReader) -> list[tuple[bytes, bytes]]:
-    return [item for items in reader.iterate(buckets.NAMES[buckets.META]) for item in items]
+def _read_bucket(reader: StoreReader, bucket: buckets.Bucket) -> dict[bytes, bytes]:
+    return {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}
 
 
-def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int) -> None:
-    """Copy the segments after `start`, and repair the end of the copy as a member's start does."""
+def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int) -> list[Entry]:
+    """Copy the segments after `start`, and repair the end of the copy as a member's start does. Return the entries."""
     temporary = target.with_name(target.name + ".copy")
     files.make_directory(os.fspath(temporary))
     for name in select_segments(os.fspath(source), list_segments(os.fspath(source)), start.index):
@@ -83,3 +107,4 @@ def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int
     files.sync_directory(os.fspath(temporary))
     temporary.rename(target)
     files.sync_directory(os.fspath(target.parent))
+    return contents.entries

@@ -28,10 +28,12 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
+from etcdkit.server.bootstrap.own_version import find_versions
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
@@ -40,11 +42,15 @@ from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, f
 from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.lost_records import refill
 from etcdkit.server.repair.value_check import check_values
+from etcdkit.state.members.membership import VERSION_PATH
+from etcdkit.state.members.versions import behavior_of
+from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.user_content import remove_user_content
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
-from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema import buckets, records
 
 # What decides whether a request is refused, apart from the keys; and the index at which the replay begins.
 _GUARDS: Final = (buckets.ALARM, buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS, buckets.LEASE, buckets.META)
@@ -62,6 +68,7 @@ class Rescued:
     missing: list[str] = field(default_factory=list)
     uncertain: list[str] = field(default_factory=list)
     has_unapplied: bool = False  # `apply_uncertain` would apply more entries
+    version: str = ""  # the last cluster version; "" if none is left
 
 
 @contextmanager
@@ -90,7 +97,7 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         database = work.open_database()
         stack.callback(database.close)
         v2store = work.read_v2(database)
-        yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied)
+        yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied, work.version)
 
 
 def _find_snapshot_indexes(data_dir: DataDir, log: LogRemains) -> set[int]:
@@ -119,6 +126,7 @@ class _Work:
         self.missing: list[str] = []
         self.uncertain: list[str] = []
         self.has_unapplied = False
+        self.version = ""
         self._data_dir = data_dir
         self._log = log
         self._states = states
@@ -283,9 +291,13 @@ class _Work:
             past_gaps=self._apply_uncertain,
         )
         exact = 0 if is_start_lost else v2.index
-        if is_start_lost:
+        self.version = self._find_version(database) or v2.store.find_value(VERSION_PATH) or ""
+        has_v2_api = behavior_of(self.version).has_v2_api
+        if not has_v2_api:
+            remove_user_content(v2.store)
+        if is_start_lost and has_v2_api:
             self.missing.append("the keys of the v2 API with which this member was restored, if there were any")
-        if exact < self._end:
+        if exact < self._end and has_v2_api:
             self.missing.append(f"writes of the v2 API after raft index {exact}, if there were any")
             if any(entry.data and not changes_database(entry) for entry in entries if entry.index > exact):
                 self.has_unapplied = not self._apply_uncertain
@@ -297,6 +309,14 @@ class _Work:
         self._name_uncommitted(max(len(members), len(v2.voter_ids)))
         self._name_other_voters(v2.voter_ids if exact >= self._end else v2.voter_ids | members)
         return v2.store
+
+    def _find_version(self, database: StoreReader | BoltReader) -> str:
+        """Return the last cluster version in the log, else that of the database."""
+        later = find_versions(self._verified(self._base.index))
+        stored = dict(_read_items(database, buckets.CLUSTER)).get(records.CLUSTER_VERSION, b"")
+        # A damaged database may have any bytes there.
+        known = [row.cluster_version for row in BEHAVIORS.values() if row.cluster_version.encode() == stored]
+        return ["", *known, *(version for kind, version in later if kind == CLUSTER_VERSION_SET)][-1]
 
     # -- the report
 
@@ -357,9 +377,13 @@ class _Work:
             )
 
 
-def _read_keys(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[bytes]:
+def _read_items(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[tuple[bytes, bytes]]:
     name = buckets.NAMES[bucket]
-    return [key for items in database.iterate(name) for key, _ in items] if name in database.bucket_names() else []
+    return [item for items in database.iterate(name) for item in items] if name in database.bucket_names() else []
+
+
+def _read_keys(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[bytes]:
+    return [key for key, _ in _read_items(database, bucket)]
 
 
 def _is_corrupt_alarm(key: bytes) -> bool:

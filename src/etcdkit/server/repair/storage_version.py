@@ -1,10 +1,10 @@
 """Migrates the database of a stopped member to the form that another version of etcd expects.
 
-3.6 has one more key than 3.5, `storageVersion` in the bucket `meta`. An upgrade writes it, and a downgrade removes it;
+From 3.6 on there is one more key, `storageVersion` in the bucket `meta`. A migration writes or removes it;
 a downgrade also needs a log without requests of the later version. A member does the same when its cluster changes the
 version: this is for members that did not live to do it.
 
-Upstream: server/storage/schema and etcdutl/etcdutl/migrate_command.go of 3.6.
+Upstream: server/storage/schema and etcdutl/etcdutl/migrate_command.go of 3.7.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import os
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.pb import raft_internal_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.repair.data_dir import DataDir
@@ -40,7 +41,7 @@ class Version(NamedTuple):
 
 
 OLDEST: Final = Version(3, 5)
-NEWEST: Final = Version(3, 6)
+NEWEST: Final = Version(*map(int, list(BEHAVIORS)[-1].split(".")))
 # The requests that came with 3.5 and later. The last one names its version itself.
 _FIRST_OF_3_5: Final = 1300
 _AUTH_STATUS: Final = 1013
@@ -106,7 +107,7 @@ def _version_of(entry: Entry) -> Version:
 
 def write_version(data_dir: DataDir, target: Version) -> None:
     """Make the database that of `target`, atomically. Raise StorageError."""
-    value = target.stored.encode() if target >= NEWEST else None
+    value = target.stored.encode() if target > OLDEST else None
     (_change_store if data_dir.has_store else _change_file)(data_dir, value)
 
 
@@ -151,7 +152,7 @@ def migrate(
     write_version(data_dir, target)
     if not is_forced:
         log("info", "updated storage version", {"new-storage-version": target.stored})
-    elif target < NEWEST:
+    elif target == OLDEST:
         log("warn", "forcefully cleared storage version", {})
     else:
         log("warn", "forcefully set storage version", {"storage-version": str(target)})

@@ -65,11 +65,13 @@ class SnapshotCreator:
         self._moment: Moment | None = None  # the save of the v2 store for the waiting snapshot
         self._waiting: Snapshot | None = None  # waits for its data, then for the backend
         self.is_busy = False  # a snapshot was begun and is not on disk yet
+        self.is_wanted = False  # the next snapshot does not wait for `snapshot_count`
 
     def consider(self, applied_index: int, term: int, conf_state: ConfState) -> None:
-        """Begin a snapshot at `applied_index` if enough entries were applied since the last one."""
-        if self.is_busy or applied_index - self._last_index <= self._snapshot_count:
+        """Begin a snapshot at `applied_index` if one is wanted, or enough entries were applied since the last one."""
+        if self.is_busy or (applied_index - self._last_index <= self._snapshot_count and not self.is_wanted):
             return
+        self.is_wanted = False
         self.is_busy = True
         log_info(
             self._log,
@@ -123,6 +125,7 @@ class SnapshotCreator:
     def restored(self, index: int) -> None:
         """A snapshot from the leader replaced the state. Drop a waiting one of our own, which is older."""
         self._last_index = max(self._last_index, index)
+        self.is_wanted = False
         if self._waiting is not None:
             self._waiting = self._moment = None
             self.is_busy = False

@@ -87,6 +87,11 @@ class LogCompactor:
         self._describe_state(snapshot_index, conf_state)
         return index if index > 1 and self._maybe_compact(index) else None
 
+    def cut(self, index: int, applied_index: int, conf_state: ConfState) -> None:
+        """Remove the entries up to `index`, also if a follower needs them: it gets a snapshot instead."""
+        self._describe_state(applied_index, conf_state)
+        self._maybe_compact(index, is_forced=True)
+
     def _count(self, applied_index: int) -> bool:
         """Add the bytes of newly applied entries; return whether a step is complete."""
         storage, marks = self._storage, self._marks
@@ -126,11 +131,11 @@ class LogCompactor:
         if index > self._storage.snapshot().index:
             self._storage.create_snapshot(index, conf_state, b"")
 
-    def _maybe_compact(self, index: int) -> bool:
+    def _maybe_compact(self, index: int, *, is_forced: bool = False) -> bool:
         """Remove the entries up to `index`; return False if they must stay."""
         if index < self._storage.first_index():
             return True
-        if self._is_log_needed(index):
+        if not is_forced and self._is_log_needed(index):
             return False
         self._dropped += self._storage.compact(index)
         passed = bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index)

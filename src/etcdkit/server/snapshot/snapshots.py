@@ -1,4 +1,8 @@
-"""Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader."""
+"""Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader.
+
+An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
+higher version. After the upgrade from 3.5 the log in memory is cut, too: Go's etcd stops if it is sent a v2 request.
+"""
 
 from __future__ import annotations
 
@@ -83,6 +87,8 @@ class Snapshots:
             on_failure=raft_loop.fail,
             log=environment.log,
         )
+        self._creator.is_wanted = recovered.is_snapshot_unsaved
+        self._cut_index = 0  # the log up to here may have v2 requests, and is removed after the snapshot
         self._installer = SnapshotInstaller(
             backend=backend,
             snapshotter=recovered.snapshotter,
@@ -96,8 +102,8 @@ class Snapshots:
 
     @property
     def is_busy(self) -> bool:
-        """Whether this member's own snapshot was begun and is not on disk yet."""
-        return self._creator.is_busy
+        """Whether this member's own snapshot is due or was begun, and is not on disk yet."""
+        return self._creator.is_busy or (self._creator.is_wanted and not self._replay.is_running)
 
     def is_copying(self) -> bool:
         """Return whether the state is being copied to a follower."""
@@ -107,9 +113,18 @@ class Snapshots:
         """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
         if self._replay.is_running:
             return
+        membership = self._state.membership
+        if membership.left_behind is not None:
+            self._creator.is_wanted = True
+            if membership.left_behind.has_v2_api:
+                self._cut_index = applied_index
+            membership.left_behind = None
         self._creator.consider(applied_index, self._state.applier.term, conf_state)
         self._creator.poll()
         self._log_compactor.poll(applied_index, conf_state)
+        if self._cut_index and not self.is_busy:  # not earlier, so that a follower that is just behind can catch up
+            self._log_compactor.cut(self._cut_index, applied_index, conf_state)
+            self._cut_index = 0
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots."""

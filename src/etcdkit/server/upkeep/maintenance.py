@@ -17,7 +17,6 @@ from typing import Final
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoLeader
 from etcdkit.base.log import Duration, log_info
-from etcdkit.base.version import CLUSTER_VERSION, VERSION
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
@@ -78,7 +77,7 @@ class Maintenance:
         raft = self._raft
         myself = self._membership.find_member(self._member_id)
         response = rpc_pb2.StatusResponse(
-            version=VERSION,
+            version=self._membership.behavior.version,
             dbSize=self._backend.size_bytes(),
             leader=raft.leader_id,
             raftIndex=raft.committed_index,
@@ -86,7 +85,7 @@ class Maintenance:
             raftAppliedIndex=raft.applied_index,
             dbSizeInUse=self._backend.size_in_use_bytes(),
             isLearner=myself is not None and myself.is_learner,
-            storageVersion=CLUSTER_VERSION,
+            storageVersion=self._membership.storage_version,
             dbSizeQuota=self._quota.limit_bytes or 0,
             downgradeInfo=rpc_pb2.DowngradeInfo(
                 enabled=bool(self._membership.downgrade_target), targetVersion=self._membership.downgrade_target
@@ -182,6 +181,7 @@ class Maintenance:
         with near, far, ExitStack() as cleanup:
             near.setblocking(False)
             far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, TURN_BYTES)
+            version = self._membership.storage_version
             job = self._backend.start_export(far.fileno())
             cleanup.callback(job.cancel)  # the client may have gone before the end
             await self._finish(job.poll)
@@ -190,18 +190,18 @@ class Maintenance:
                 self._log,
                 "sending database snapshot to client",
                 total_bytes=job.size,
-                storage_version=CLUSTER_VERSION,
+                storage_version=version,
             )
             remaining = job.size
             while remaining:
                 blob = await self._receive(near, min(remaining, SNAPSHOT_BLOB_BYTES))
                 remaining -= len(blob)
-                yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=CLUSTER_VERSION)
+                yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=version)
                 if (job.size - remaining) % TURN_BYTES == 0:
                     await asyncio.sleep(0)
             sha256 = await self._receive(near, SHA256_BYTES)
             await self._finish(job.poll_end)
-            yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=CLUSTER_VERSION)
+            yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=version)
         took = self._loop.time() - started
         self._metrics.backend_snapshot_duration_seconds.observe(took)
         log_info(self._log, "successfully sent database snapshot to client", total_bytes=job.size, took=Duration(took))

@@ -77,6 +77,7 @@ def apply_request(membership: ClusterMembership, kind: int, request: Any, *, mir
     elif kind == kinds.CLUSTER_MEMBER_ATTR_SET:
         attributes = request.member_attributes
         client_urls = [url.decode(errors="surrogateescape") for url in attributes.client_urls]
-        membership.update_attributes(request.member_ID, attributes.name.decode(errors="surrogateescape"), client_urls)
+        name = attributes.name.decode(errors="surrogateescape")
+        membership.update_attributes(request.member_ID, name, client_urls, mirror=mirror)
     else:
         membership.set_downgrade(request.ver.decode() if request.enabled else "", mirror=mirror)

@@ -39,5 +39,5 @@ class StateMachine:
         self.lessor.bind(self.store)
         self.alarms.recover(backend)
         self.v2store.recovery(snapshot.data)
-        self.membership.recover()
+        self.membership.restore()
         self.applier.restored(snapshot)

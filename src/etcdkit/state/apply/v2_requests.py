@@ -42,7 +42,8 @@ def apply_request(v2store: V2Store, membership: ClusterMembership, request: Requ
     if request.method == "PUT" and path.startswith("/0/members/") and path.endswith("/attributes"):
         attributes = json.loads(value)
         member_id = int(path.split("/")[3], 16)
-        membership.update_attributes(member_id, attributes.get("name", ""), attributes.get("clientURLs") or ())
+        name, client_urls = attributes.get("name", ""), attributes.get("clientURLs") or ()
+        membership.update_attributes(member_id, name, client_urls, mirror=mirror)
     elif request.method == "PUT" and path == "/0/version":
         membership.set_version(value, mirror=mirror)
     else:

@@ -24,6 +24,8 @@ from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTo
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.lease.expiry import ExpiryQueue, spread_deadlines
 from etcdkit.state.lease.lease import NEVER, Lease, decode_lease, encode_lease_key
+from etcdkit.state.members.stored_versions import read_cluster_version
+from etcdkit.state.members.versions import behavior_of
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets
@@ -181,7 +183,7 @@ class Lessor:
         if lease is None:
             raise LeaseNotFound
         lease.remaining_ttl = remaining_ttl
-        if self.are_checkpoints_persisted:
+        if self.are_checkpoints_persisted or behavior_of(read_cluster_version(self._backend)).stores_all_checkpoints:
             self._backend.put(buckets.LEASE, encode_lease_key(lease_id), lease.encode())
         if self._is_primary:
             self._schedule_checkpoint(lease, self._clock())

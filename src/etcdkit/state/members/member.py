@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -82,4 +83,5 @@ def is_promotion(context: str | bytes) -> bool:
 def _dump(record: dict[str, Any]) -> str:
     """Return JSON as Go's encoding/json writes it: no spaces, and `&`, `<` and `>` escaped."""
     text = json.dumps(record, separators=(",", ":"), ensure_ascii=False)
+    text = re.sub("[\ud800-\udfff]", r"\\ufffd", text)  # bytes that were not UTF-8
     return text.replace("&", "\\u0026").replace("<", "\\u003c").replace(">", "\\u003e")

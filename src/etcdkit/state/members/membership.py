@@ -3,7 +3,7 @@
     v2 store   /0/members/<hexid>/{raftAttributes,attributes}, /0/removed_members/<hexid>, /0/version
     backend    buckets members, members_removed, cluster
 
-After a restart, a 3.5 member reads the v2 store; the buckets are a copy that a 3.6 member will read. Both change only
+After a restart, this member reads the v2 store, as etcd 3.5 does; later versions read the buckets. Both change only
 in `apply`. `mirror=False` means that the backend has this change already (an entry replayed from the WAL): then only
 the v2 store and the memory change.
 
@@ -21,14 +21,22 @@ import json
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import MemberExist, MemberNotFound, MemberNotLearner, PeerURLExist, TooManyLearners
 from etcdkit.base.ids import format_id
-from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.base.version import CLUSTER_VERSION
+from etcdkit.base.invariant import InvariantError
+from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN
 from etcdkit.pb import raft_pb2
 from etcdkit.state.members.member import Member, is_promotion
-from etcdkit.state.members.versions import check_local_version
+from etcdkit.state.members.stored_versions import (
+    read_cluster_version,
+    read_downgrade,
+    read_storage_version,
+    write_storage_version,
+)
+from etcdkit.state.members.versions import behavior_of, check_local_version, is_decided, parse_version
 from etcdkit.state.v2store import V2Store
+from etcdkit.state.v2store.user_content import remove_user_content
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema import buckets, records
 
@@ -49,12 +57,16 @@ class ClusterMembership:
         *,
         cluster_id: int = 0,
         learners_max: int = LEARNERS_MAX,
+        behavior: Behavior = V3_5,
         on_version: Callable[[str, str], None] | None = None,
         on_downgrade: Callable[[str], None] | None = None,
     ) -> None:
-        """`on_version` gets the previous and the new version, `on_downgrade` the target of an allowed downgrade."""
+        """`on_version` gets the previous and the new version, `on_downgrade` the target once members may take it."""
         self.cluster_id = cluster_id
         self.version = ""  # "" until the cluster decided one, then like "3.5.0"
+        self.behavior = behavior  # of this member
+        # The cluster's behavior before an upgrade or a downgrade; the server takes it, and makes a snapshot.
+        self.left_behind: Behavior | None = None
         self.downgrade_target = ""  # like "3.4.0" while a downgrade to it is allowed
         self.on_version = on_version or _ignore_version
         self.on_downgrade = on_downgrade or _ignore_downgrade
@@ -75,6 +87,16 @@ class ClusterMembership:
 
     def is_removed(self, member_id: int) -> bool:
         return member_id in self._removed
+
+    @property
+    def storage_version(self) -> str:
+        return read_storage_version(self._backend) or V3_5.cluster_version
+
+    def describe_versions(self, *, is_replaying: bool) -> dict[str, str]:
+        """Return the content of /version. During a replay, the cluster version may be one of the past."""
+        cluster = "" if is_replaying else self.version
+        versions = {"etcdserver": self.behavior.version, "etcdcluster": cluster or CLUSTER_VERSION_UNKNOWN}
+        return versions | {"storage": self.storage_version} if self.behavior.has_storage_version else versions
 
     # -- validation
 
@@ -152,11 +174,8 @@ class ClusterMembership:
         self._keep(member, mirror=mirror)
         return member
 
-    def update_attributes(self, member_id: int, name: str, client_urls: Iterable[str]) -> None:
-        """Store the name and client URLs that a member published. Ignore those of a removed member, as upstream does.
-
-        3.5 keeps them in the v2 store only; the `members` bucket holds what the member was added with (Hash covers it).
-        """
+    def update_attributes(self, member_id: int, name: str, client_urls: Iterable[str], *, mirror: bool) -> None:
+        """Store the name and client URLs that a member published. Ignore those of a removed one, as upstream does."""
         member = self._members.get(member_id)
         if member is None:
             if member_id in self._removed:
@@ -164,16 +183,28 @@ class ClusterMembership:
             raise InvariantError(f"attributes of member {member_id:x}, which the membership has never seen")
         changed = member.with_attributes(name, list(client_urls))
         self._v2store.set(f"{MEMBERS_PREFIX}/{format_id(member_id)}/attributes", changed.attributes_json())
-        self._keep(changed, mirror=False)
+        self._keep(changed, mirror=mirror)
 
     def set_version(self, version: str, *, mirror: bool) -> None:
-        """Store the version that the cluster agreed on. Raise StorageError if this member is too old for it."""
+        """Store the version that the cluster agreed on. Raise StorageError if this member is too old for it.
+
+        A replayed version is not checked: the cluster may have come down since, and the start has checked the last one.
+        """
         previous, self.version = self.version, version
         self.on_version(previous, version)
-        self._check_local_version()
-        self._v2store.set(VERSION_PATH, version)
         if mirror:
+            self._check_local_version()
             self._backend.put(buckets.CLUSTER, records.CLUSTER_VERSION, version.encode())
+            self._write_storage_version()
+        self._v2store.set(VERSION_PATH, version)
+        if previous and behavior_of(previous) != behavior_of(version):
+            self.left_behind = self.left_behind or behavior_of(previous)
+        if not behavior_of(version).has_v2_api:
+            # A leader proposes this version over such content only if the operator has given it up. Etcd drops it, too,
+            # and would stop at a snapshot of ours that has it.
+            remove_user_content(self._v2store)
+        if version == self.downgrade_target and self.behavior.lowers_version_first:
+            self.on_downgrade(version)
 
     def set_downgrade(self, target_version: str, *, mirror: bool) -> None:
         """Allow the cluster to downgrade to `target_version`; "" cancels that."""
@@ -181,11 +212,17 @@ class ClusterMembership:
         if mirror:
             value = records.encode_downgrade(target_version=target_version, enabled=bool(target_version))
             self._backend.put(buckets.CLUSTER, records.DOWNGRADE, value)
-        if target_version:
+        if target_version and not self.behavior.lowers_version_first:
             self.on_downgrade(target_version)
 
     def _check_local_version(self) -> None:
-        check_local_version(CLUSTER_VERSION, cluster=self.version, downgrade_target=self.downgrade_target)
+        check_local_version(self.behavior.cluster_version, cluster=self.version, downgrade_target=self.downgrade_target)
+
+    def _write_storage_version(self) -> None:
+        """The store has the version of the cluster, but at most that of this member, which also counts before that."""
+        version, own = read_cluster_version(self._backend), self.behavior.version
+        oldest = min(version, own, key=parse_version) if is_decided(version) else own
+        write_storage_version(self._backend, behavior_of(oldest))
 
     def _keep(self, member: Member, *, mirror: bool) -> None:
         self._members[member.id] = member
@@ -195,10 +232,7 @@ class ClusterMembership:
     # -- after a restart
 
     def recover(self) -> None:
-        """Read everything from the v2 store, as a 3.5 member does; only the downgrade is read from the backend.
-
-        Raise StorageError if a member of this version may not take part in the cluster.
-        """
+        """Read everything from the v2 store, as a 3.5 member does; only the downgrade is read from the backend."""
         self._members.clear()
         self._removed.clear()
         for path in self._v2store.list_children(MEMBERS_PREFIX):
@@ -207,8 +241,21 @@ class ClusterMembership:
         for path in self._v2store.list_children(REMOVED_PREFIX):
             self._removed.add(int(path.rsplit("/", 1)[1], 16))
         self.version = self._v2store.find_value(VERSION_PATH) or ""
+        if self._members and not self.version and self.behavior.keeps_restored_version:
+            self.version = read_cluster_version(self._backend)
         self.downgrade_target = read_downgrade(self._backend)
+
+    def adopt_store(self) -> None:
+        """Correct the storage version of a store that another etcd, or this one as another version, has written."""
+        self._write_storage_version()
+        self._backend.end_batch()
+
+    def restore(self) -> None:
+        """Take the state of a leader's snapshot. Raise StorageError if this member is too old for it."""
+        self.left_behind = None
+        self.recover()
         self._check_local_version()
+        self.adopt_store()
 
     def _recover_member(self, path: str) -> Member:
         raft_attributes = self._v2store.find_value(f"{path}/raftAttributes")
@@ -216,18 +263,6 @@ class ClusterMembership:
             raise InvariantError(f"the v2 store has {path} without raftAttributes")
         record = json.loads(raft_attributes) | json.loads(self._v2store.find_value(f"{path}/attributes") or "{}")
         return Member.from_json(json.dumps(record | {"id": int(path.rsplit("/", 1)[1], 16)}))
-
-
-def read_downgrade(backend: BucketStore) -> str:
-    """Return the target of the downgrade that is allowed; "" if there is none."""
-    value = backend.get(buckets.CLUSTER, records.DOWNGRADE)
-    if value is None:
-        return ""
-    try:
-        record = json.loads(value)
-        return str(record["target-version"]) if record["enabled"] else ""
-    except (ValueError, KeyError, TypeError) as error:
-        raise StorageError(f"downgrade in the bucket cluster is not readable: {error}") from error
 
 
 def _ignore_version(previous: str, version: str) -> None:

@@ -4,8 +4,7 @@
     downgrade         a client allowed the cluster to go one minor version back: "" or the target, like "3.4.0"
 
 A member older than the cluster version, or than the target of a downgrade, would not understand what the others write,
-so it refuses to start. A newer one starts, also during a downgrade: etcd 3.5 refuses that, but there is no older
-version of this program to start in its place.
+so it refuses to start. A newer one starts, also during a downgrade, as from etcd 3.6 on.
 
 Upstream: server/etcdserver/api/membership/downgrade.go.
 """
@@ -15,6 +14,7 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
+from etcdkit.base.behavior import BEHAVIORS, V3_5, Behavior
 from etcdkit.base.invariant import StorageError
 
 # The version of a new cluster until all members have reported theirs. Upstream: version.MinClusterVersion.
@@ -48,6 +48,17 @@ def parse_version(text: str) -> MinorVersion:
     return MinorVersion(int(match[1]), int(match[2]))
 
 
+def is_decided(cluster_version: str) -> bool:
+    """Return whether a cluster version comes from the versions of all members."""
+    return cluster_version not in ("", CLUSTER_VERSION_MIN)
+
+
+def behavior_of(version: str) -> Behavior:
+    """Return the newest row of the table that is not above `version`; that of 3.5 for an older one and for ""."""
+    limit = parse_version(version or CLUSTER_VERSION_MIN)
+    return next((row for row in reversed(BEHAVIORS.values()) if parse_version(row.version) <= limit), V3_5)
+
+
 def is_valid_change(*, current: MinorVersion, decided: MinorVersion, downgrade_target: str) -> bool:
     """Return whether the cluster version may become `decided`: up within a major, down only by a downgrade."""
     if decided.major == current.major and decided > current:
@@ -64,10 +75,23 @@ def check_local_version(local: str, *, cluster: str, downgrade_target: str) -> N
         if own < parse_version(downgrade_target):
             raise StorageError(
                 "invalid downgrade; server version is not allowed to join when downgrade is enabled "
-                f"(current-server-version: {local}, target-cluster-version: {downgrade_target})"
+                f"(current-server-version: {local}, target-cluster-version: {downgrade_target}). "
+                + _advise(downgrade_target)
             )
     elif cluster and own < parse_version(cluster):
         raise StorageError(
             "invalid downgrade; server version is lower than determined cluster version "
-            f"(current-server-version: {local}, determined-cluster-version: {parse_version(cluster)})"
+            f"(current-server-version: {local}, determined-cluster-version: {parse_version(cluster)}). "
+            + _advise(cluster)
         )
+
+
+def _advise(needed: str) -> str:
+    """Return what to do about a member that is older than `needed`."""
+    name = str(parse_version(needed))
+    if name not in BEHAVIORS:
+        return f"This program has no version {name}: downgrade the cluster with etcd {name} first"
+    return (
+        f"Start the member again with --behave-as=auto or --behave-as={name}. "
+        "To lower the cluster's version, run `etcdctl downgrade enable VERSION` while all members are up"
+    )

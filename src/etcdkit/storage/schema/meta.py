@@ -1,9 +1,11 @@
 """Keys and values of the bucket `meta`: how far the store has applied the log, and its configuration.
 
-consistent_index       raft index of the last entry whose effects are in the store; u64 big-endian term
-that entry's term; u64 big-endian confState              the raft configuration, as the JSON that Go prints for it
-storageVersion         3.6 and newer only; absent in ours scheduledCompactRev    revision key: a compaction was
-requested finishedCompactRev     revision key: a compaction was finished
+consistent_index       raft index of the last entry whose effects are in the store; u64 big-endian
+term                   that entry's term; u64 big-endian
+confState              the raft configuration, as the JSON that Go prints for it
+storageVersion         like 3.6.0; absent in 3.5
+scheduledCompactRev    revision key: a compaction was requested
+finishedCompactRev     revision key: a compaction was finished
 """
 
 from __future__ import annotations

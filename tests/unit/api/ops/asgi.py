@@ -72,8 +72,8 @@ class FakeMember:
         self.learner = False
         self.read_errors: dict[bool, EtcdError] = {}  # by serializable
 
-    def cluster_version(self) -> str:
-        return "3.5.0"
+    def versions(self) -> dict[str, str]:
+        return {"etcdserver": "3.5.33", "etcdcluster": "3.5.0"}
 
     def alarms(self) -> Sequence[RaisedAlarm]:
         return self.raised

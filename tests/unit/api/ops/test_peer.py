@@ -20,7 +20,7 @@ async def list_members():
 
 
 def get(target: str, method: str = "GET") -> Reply:
-    return call(build_peer_app(FakeMember().cluster_version, "aa60e965f8e2bda6", list_members), target, method=method)
+    return call(build_peer_app(FakeMember().versions, "aa60e965f8e2bda6", list_members), target, method=method)
 
 
 def test_members_with_the_clusters_id_beside_them() -> None:

@@ -79,14 +79,31 @@ def test_the_text_shows_the_cluster_as_go_prints_it() -> None:
     )
 
 
-def test_a_cluster_of_another_version() -> None:
-    async def run() -> None:
-        pages = {"/version": Page('{"etcdserver":"3.6.1","etcdcluster":"3.6.0"}'), "/downgrade/enabled": Page("false")}
+@pytest.mark.parametrize(
+    ("cluster", "behave_as", "joined"),
+    [
+        ("3.6.0", "3.5", None),
+        ("3.8.0", "auto", None),
+        ("3.6.0", "auto", "3.6.0"),
+        ("3.7.0", "auto", "3.7.0"),
+        ("3.4.0", "auto", "3.5.0"),
+        ("3.5.0", "auto", "3.5.0"),
+        ("3.5.0", "3.6", "3.6.0"),
+    ],
+)
+def test_a_cluster_of_another_version(cluster: str, behave_as: str, joined: str | None) -> None:
+    async def run() -> ExistingCluster:
+        versions = json.dumps({"etcdserver": "3.8.1", "etcdcluster": cluster})
+        pages = {"/version": Page(versions), "/downgrade/enabled": Page("false")}
         async with serving_pages(pages) as web:
             body = json.dumps([record(7, OWN_URL), record(5, web.url)])
             pages["/members"] = Page(body, headers={"X-Etcd-Cluster-ID": "abc"})
-            await join(plan_members({"peer": (web.url,), "own": (OWN_URL,)}, "t"), "own", silent_logger())
+            members = plan_members({"peer": (web.url,), "own": (OWN_URL,)}, "t")
+            return await join(members, "own", silent_logger(), behave_as=behave_as)
 
+    if joined is not None:
+        assert asyncio.run(run()).version == joined
+        return
     with pytest.raises(JoinRefused, match=r"^incompatible with current running cluster$"):
         asyncio.run(run())
 

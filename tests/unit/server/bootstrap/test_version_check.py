@@ -7,8 +7,9 @@ import json
 
 import pytest
 
+from etcdkit.base.behavior import V3_5
 from etcdkit.base.log import silent_logger
-from etcdkit.server.bootstrap.version_check import allowed_range, is_compatible, parse_version
+from etcdkit.server.bootstrap.version_check import allowed_range, choose_version, parse_version
 from etcdkit.state.members import Member
 from tests.unit.server.web import Page, serving_pages
 
@@ -29,7 +30,7 @@ def judge(*versions: str | None, downgrade: str = "false") -> bool:
             for number, version in enumerate(versions, 2):
                 url = NOBODY if version is None else f"{web.url}/{number}"
                 members.append(Member(id=number, peer_urls=(NOBODY, url)))
-            return await is_compatible(members, ME.id, silent_logger())
+            return await choose_version(members, ME.id, "3.5", silent_logger()) is not None
 
     return asyncio.run(run())
 
@@ -67,13 +68,13 @@ def test_a_body_that_is_no_version_does_not_count() -> None:
         pages = {"/a/version": Page("[]"), "/b/version": Page("{")}
         async with serving_pages(pages) as web:
             members = [ME, Member(id=2, peer_urls=(f"{web.url}/a", f"{web.url}/b"))]
-            return await is_compatible(members, ME.id, silent_logger())
+            return await choose_version(members, ME.id, "3.5", silent_logger()) is not None
 
     assert not asyncio.run(run())
 
 
 def test_ranges_and_versions() -> None:
-    assert allowed_range(is_downgrading=False) == ((3, 0, 0), (3, 5, 0))
-    assert allowed_range(is_downgrading=True) == ((3, 6, 0), (3, 6, 0))
+    assert allowed_range(V3_5, is_downgrading=False) == ((3, 0, 0), (3, 5, 0))
+    assert allowed_range(V3_5, is_downgrading=True) == ((3, 6, 0), (3, 6, 0))
     assert parse_version("3.5.0-rc.1+x") == (3, 5, 0)
     assert [parse_version(text) for text in ("3.5", "x", "", "3.5.0.1", "٣.5.0")] == [None] * 5

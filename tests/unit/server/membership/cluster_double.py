@@ -91,7 +91,7 @@ class ClusterDouble:
             tick_seconds=0.001, timeout_seconds=settings.get("timeout_seconds", 10.0), **common
         )
 
-    async def _forward(self, member_id: int) -> tuple[Member, ...]:
+    async def _forward(self, member_id: int, token: bytes | None) -> tuple[Member, ...]:
         self.forwarded.append(member_id)
         if self.answer_of_leader is None:
             raise NotLeader

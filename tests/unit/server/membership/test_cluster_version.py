@@ -188,9 +188,9 @@ def test_it_looks_when_woken_and_from_time_to_time(
 
 def test_what_stands_out_is_logged() -> None:
     lines = Lines()
-    assert decide_version({1: VERSION, 2: "3.6.1"}, logger_with(lines)) == (3, 5)
-    assert decide_version({1: VERSION, 2: "x"}, logger_with(lines)) is None
-    assert decide_version({}, silent_logger()) is None
+    assert decide_version({1: VERSION, 2: "3.6.1"}, VERSION, logger_with(lines)) == (3, 5)
+    assert decide_version({1: VERSION, 2: "x"}, VERSION, logger_with(lines)) is None
+    assert decide_version({}, VERSION, silent_logger()) is None
 
     about = {"remote-member-id": "2"}
     assert lines.lines == [

@@ -29,7 +29,7 @@ def monitor_of(cluster: ClusterDouble, log: Log, versions: Mapping[int, str | No
         Downgrades(log, cluster.membership, logger),
         raft=cluster,
         membership=cluster.membership,
-        ask_cluster_versions=ask,
+        ask_versions=ask,
         member_id=1,
         check_seconds=1.0,
         log=logger,

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from etcdkit.base.behavior import V3_5
 from etcdkit.base.errors import MemberExist
 from etcdkit.pb.raft_values import ConfState
 from etcdkit.server.membership.log_messages import log_change, log_downgrade, log_version, warn_of_downgrade
@@ -95,8 +96,8 @@ def test_versions() -> None:
 
 def test_a_downgrade_that_is_allowed() -> None:
     lines = Lines()
-    log_downgrade(logger_with(lines), "3.4.0")
-    warn_of_downgrade(logger_with(lines), "3.4.0")
+    log_downgrade(logger_with(lines), "3.4.0", V3_5)
+    warn_of_downgrade(logger_with(lines), "3.4.0", V3_5)
     line, warning = lines.lines
     assert (warning["level"], warning["target-version"]) == ("warn", "3.4.0")
     assert (line["msg"], line["target-version"]) == ("The server is ready to downgrade", "3.4.0")

@@ -93,7 +93,7 @@ def test_attributes_and_version_are_proposed_as_the_other_member_takes_them(tmp_
     async def scenario():
         async with beside_another(tmp_path) as (member, versions):
             versions[OTHER.id] = version
-            publisher = MembershipPublisher(member.service, member.peers.newer)
+            publisher = MembershipPublisher(member.service, member.peers.newer, member.settings, member.state.v2store)
             await publisher.publish_attributes(Member(id=member.member_id, peer_urls=(), name="n", client_urls=("u",)))
             first = member.state.applier.applied_kind
             await publisher.publish_version("3.5.0")

@@ -37,7 +37,7 @@ def test_keys_alarms_and_log_are_there(tmp_path: Path) -> None:
 
 
 def test_what_is_refused_leaves_nothing(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match="has no member/store: etcd 3.5 starts on it as it is"):
+    with pytest.raises(StorageError, match="has no member/store: Go's etcd starts on it as it is"):
         export_data_dir(DataDir(tmp_path / "data"), tmp_path / "new")
     source = DataDir(tmp_path / "data")
     write_member(source.path)

@@ -173,6 +173,7 @@ def test_newer_members_requests_are_understood_and_replayed(tmp_path: Path) -> N
     with open_machine(tmp_path) as machine:
         machine.add_member()
         apply_each(machine)
+        assert b'"name":"\\ufffdone"' in machine.backend.get(buckets.MEMBERS, b"%x" % MEMBER.id)
         assert machine.backend.get(buckets.CLUSTER, b"clusterVersion") == b"3.5.0"
         assert machine.backend.get(buckets.CLUSTER, b"downgrade") == b'{"target-version":"3.5.0","enabled":true}'
 

@@ -95,29 +95,29 @@ def test_a_removed_member_leaves_its_id_behind(books: Books) -> None:
     assert books.v2store.find_value("/0/removed_members/a1") == ""
 
 
-def test_published_attributes_stay_out_of_the_bucket(books: Books) -> None:
-    """As in 3.5: Hash counts the bucket, which holds what the member was added with."""
+def test_published_attributes_reach_the_bucket(books: Books) -> None:
+    """Etcd 3.6 reads the members from there, and Hash counts it."""
     books.membership.add_member(ONE, mirror=True)
-    books.membership.update_attributes(ONE.id, "one", ["http://c:1"])
+    books.membership.update_attributes(ONE.id, "one", ["http://c:1"], mirror=True)
 
     assert books.membership.get_members() == [ONE.with_attributes("one", ["http://c:1"])]
-    assert books.bucket(buckets.MEMBERS) == {b"a1": ONE.to_json().encode()}
+    assert books.bucket(buckets.MEMBERS) == {b"a1": ONE.with_attributes("one", ["http://c:1"]).to_json().encode()}
     assert books.v2store.find_value("/0/members/a1/attributes") == '{"name":"one","clientURLs":["http://c:1"]}'
 
 
 def test_the_late_word_of_a_removed_member_is_ignored_that_of_a_stranger_is_not(books: Books) -> None:
     books.membership.add_member(ONE, mirror=True)
     books.membership.remove_member(ONE.id, mirror=True)
-    books.membership.update_attributes(ONE.id, "late", [])
+    books.membership.update_attributes(ONE.id, "late", [], mirror=True)
     assert books.membership.get_members() == []
 
     with pytest.raises(InvariantError, match="member b2"):
-        books.membership.update_attributes(TWO.id, "x", [])
+        books.membership.update_attributes(TWO.id, "x", [], mirror=True)
 
 
 def test_new_peer_urls_leave_the_rest_alone(books: Books) -> None:
     books.membership.add_member(ONE, mirror=True)
-    books.membership.update_attributes(ONE.id, "one", ["http://c:1"])
+    books.membership.update_attributes(ONE.id, "one", ["http://c:1"], mirror=True)
     books.membership.update_peer_urls(ONE.id, ["http://z:1", "http://y:1"], mirror=True)
 
     (member,) = books.membership.get_members()
@@ -240,7 +240,7 @@ def test_a_newer_cluster_that_goes_back_to_our_version_lets_us_in(books: Books) 
     books.membership.set_downgrade("", mirror=True)
     assert books.bucket(buckets.CLUSTER)[b"downgrade"] == b'{"target-version":"","enabled":false}'
     with pytest.raises(StorageError, match="lower than determined"):
-        books.reread()
+        books.reread().restore()
 
 
 def test_a_downgrade_that_cannot_be_read_is_a_broken_disk(books: Books) -> None:
@@ -254,7 +254,7 @@ def test_a_restart_reads_everything_from_the_v2_store(books: Books) -> None:
     books.membership.add_member(ONE, mirror=True)
     books.membership.add_member(TWO, mirror=True)
     books.membership.add_member(Member(id=0xC3, peer_urls=("http://c:1",), is_learner=True), mirror=True)
-    books.membership.update_attributes(ONE.id, "one", ["http://c:1"])
+    books.membership.update_attributes(ONE.id, "one", ["http://c:1"], mirror=True)
     books.membership.remove_member(TWO.id, mirror=True)
     books.membership.set_version("3.5.0", mirror=True)
 

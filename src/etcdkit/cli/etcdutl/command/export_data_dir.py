@@ -1,4 +1,4 @@
-"""etcdutl export-data-dir NEW --data-dir DIR: makes a data directory on which Go's etcd 3.5 goes on as this member."""
+"""etcdutl export-data-dir NEW --data-dir DIR: makes a data directory on which Go's etcd goes on as this member."""
 
 from __future__ import annotations
 
@@ -12,10 +12,15 @@ from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.storage.rescue_command import rescue_command
 
-DONE: Final = """\
-Exported {source} to {target}.
-Start etcd 3.5 with --data-dir={target}, and with the same other flags. It is the same member: never start it on both.
-"""
+DONE: Final = (
+    "Exported {source} to {target}.\n"
+    "Start etcd {version} with --data-dir={target}, and with the same other flags. "
+    "It is the same member: never start it on both."
+)
+NOT_READY: Final = (
+    "The cluster has come down to {version}, but this member stopped before it was ready for that. "
+    "For etcd {version}, start the member once more on {source}, stop it, and export again."
+)
 
 
 def run(session: OfflineSession) -> None:
@@ -24,7 +29,7 @@ def run(session: OfflineSession) -> None:
     source, target = session.flags.string("data-dir"), session.words[0]
     wal_dir = session.flags.string("wal-dir")
     try:
-        export_data_dir(DataDir(Path(source), Path(wal_dir) if wal_dir else None), Path(target))
+        exported = export_data_dir(DataDir(Path(source), Path(wal_dir) if wal_dir else None), Path(target))
     except LogRefused as error:
         text = f"{error}. This makes a new cluster of one member from all that is left: {rescue_command(source)}"
         raise Exit(ERROR, text) from None
@@ -32,4 +37,6 @@ def run(session: OfflineSession) -> None:
         raise Exit(ERROR, str(error)) from None
     except OSError as error:
         raise Exit(ERROR, f"{error.filename}: {(error.strerror or '').lower()}") from None
-    print(DONE.format(source=source, target=target), end="")
+    print(DONE.format(source=source, target=target, version=exported.needed.name))
+    if exported.needed != exported.of_cluster:
+        print(NOT_READY.format(source=source, version=exported.of_cluster.name))

@@ -1,4 +1,4 @@
-"""etcdutl migrate --data-dir --target-version X.Y: makes a stopped member's database fit for etcd 3.5 or 3.6.
+"""etcdutl migrate --data-dir --target-version X.Y: makes a stopped member's database fit for etcd 3.5, 3.6 or 3.7.
 
 Upstream: etcdutl/etcdutl/migrate_command.go of 3.6, where this command is new.
 """

@@ -1,0 +1,80 @@
+"""Settles the version that a starting member behaves as, and refuses one that does not fit its data.
+
+`--behave-as=auto` takes the first of these that exists, and at least 3.5:
+
+    the cluster version of the data      the last one in the log, else that of the store
+    that of the cluster being joined     the storage version keeps it until the leader has sent the data
+
+So `auto` never announces more than the cluster has, and never causes an upgrade.
+
+The checks come before the member takes part. After that, the directory has our store and perhaps our votes, and the
+operator can no longer simply go back to the etcd that wrote it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final, TypeVar
+
+from etcdkit.base.behavior import AUTO
+from etcdkit.base.varint import encode_varint
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
+from etcdkit.server.bootstrap.recover import Recovered
+from etcdkit.server.bootstrap.stranded_v2 import check_no_v2_content
+from etcdkit.server.settings import ServerSettings
+from etcdkit.state.members.membership import VERSION_PATH
+from etcdkit.state.members.stored_versions import read_cluster_version, read_downgrade, read_storage_version
+from etcdkit.state.members.versions import behavior_of, check_local_version, is_decided, parse_version
+from etcdkit.state.request import proposal as kinds
+from etcdkit.state.request.proposal import decode_entry_data
+from etcdkit.state.v2store.requests import read_request
+from etcdkit.storage.backend.bucket_store import BucketStore
+from etcdkit.storage.schema import buckets, records
+
+Settings = TypeVar("Settings", bound=ServerSettings)
+
+# Entries without any of these bytes need not be decoded.
+_MARKS: Final = (
+    encode_varint(kinds.CLUSTER_VERSION_SET << 3 | 2),
+    encode_varint(kinds.DOWNGRADE_INFO_SET << 3 | 2),
+    VERSION_PATH.encode(),
+)
+
+
+def settle_version(settings: Settings, recovered: Recovered, backend: BucketStore) -> Settings:
+    """Return the settings with a version instead of `auto`. Raise StorageError, with nothing changed."""
+    version = read_cluster_version(backend) or recovered.v2store.find_value(VERSION_PATH) or ""
+    target = read_downgrade(backend)
+    for kind, value in find_versions(entry for entry in recovered.entries if entry.index > backend.consistent_index):
+        version, target = (value, target) if kind == kinds.CLUSTER_VERSION_SET else (version, value)
+    is_lowered = False
+    if settings.behave_as == AUTO:
+        known = version if is_decided(version) else recovered.joined_version or read_storage_version(backend)
+        settings = replace(settings, behave_as=behavior_of(known).name)
+    elif recovered.is_just_restored and version:
+        # A new cluster may have any version: the keys and all other records are the same in all of them.
+        is_lowered = parse_version(settings.behavior.version) < parse_version(version)
+    if not is_lowered:
+        check_local_version(settings.behavior.cluster_version, cluster=version, downgrade_target=target)
+    if behavior_of(version).has_v2_api and not settings.behavior.has_v2_api and not settings.may_drop_v2_content:
+        check_no_v2_content(settings, recovered, backend)
+    if is_lowered:
+        backend.delete(buckets.CLUSTER, records.CLUSTER_VERSION)
+        backend.delete(buckets.CLUSTER, records.DOWNGRADE)
+        backend.end_batch()
+    return settings
+
+
+def find_versions(entries: Iterable[Entry]) -> Iterator[tuple[int, str]]:
+    """Yield (CLUSTER_VERSION_SET, version) and (DOWNGRADE_INFO_SET, target or "") for the entries that set them."""
+    for entry in entries:
+        if entry.type != ENTRY_NORMAL or not any(mark in entry.data for mark in _MARKS):
+            continue
+        proposal = decode_entry_data(entry.data)
+        if proposal.kind == kinds.DOWNGRADE_INFO_SET:
+            yield proposal.kind, proposal.request.ver.decode() if proposal.request.enabled else ""
+        elif proposal.kind == kinds.CLUSTER_VERSION_SET:
+            yield proposal.kind, proposal.request.ver.decode()
+        elif proposal.kind == kinds.V2 and (request := read_request(proposal.request)).path == VERSION_PATH:
+            yield kinds.CLUSTER_VERSION_SET, request.value
