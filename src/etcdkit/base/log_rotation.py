@@ -55,8 +55,14 @@ class RotatingFile:
         if self._size and self._size + len(line) > self._size_max:
             self._rotate()
         rest = memoryview(line)
-        while rest:
-            rest = rest[os.write(self._descriptor, rest) :]
+        try:
+            while rest:
+                rest = rest[os.write(self._descriptor, rest) :]
+        except OSError:
+            # A full disk leaves no half line, which would also spoil the next one.
+            if len(rest) < len(line):
+                os.ftruncate(self._descriptor, os.fstat(self._descriptor).st_size - (len(line) - len(rest)))
+            raise
         self._size += len(line)
         # The line is written first: an error with an old file cannot lose it.
         if self._is_pruning_due:
@@ -70,12 +76,13 @@ class RotatingFile:
         return os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
 
     def _rotate(self) -> None:
-        os.close(self._descriptor)
         try:
             os.rename(self._path, self._backup_path())
         finally:
-            # The log goes on even if the old file could not be renamed.
-            self._descriptor = self._open()
+            # The log goes on even if the old file could not be renamed. The old descriptor is closed last: if the
+            # opening fails, its number must not go to another file, which the next line would then be written to.
+            old, self._descriptor = self._descriptor, self._open()
+            os.close(old)
             self._size = os.fstat(self._descriptor).st_size
             self._is_pruning_due = True
 
