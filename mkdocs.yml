@@ -77,6 +77,7 @@ nav:
       - authentication.md
       - backup.md
       - monitoring.md
+      - traffic.md
       - dashboard.md
       - proxies.md
       - troubleshooting.md

@@ -6,6 +6,10 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from etcdkit.api.traffic.top import TOP_PATH, TopApi
+from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.api.traffic.v3 import TrafficInterceptor
+from etcdkit.api.traffic.v3_streams import ObservedPermission
 from etcdkit.api.v3.auth import AuthApi
 from etcdkit.api.v3.cluster import ClusterApi
 from etcdkit.api.v3.dispatch import Dispatcher
@@ -31,6 +35,7 @@ from etcdkit.base.errors import UNAVAILABLE, Stopped
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.urls import read_urls
+from etcdkit.embed.traffic import build_traffic
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
@@ -50,10 +55,12 @@ class GrpcApi:
     interceptors: Interceptors
     local: LocalMethods
     gateway: LocalMethods
+    traffic: Traffic
 
     def tick(self, now: float) -> None:
         self.watch.flush()
         self.keep_alive.tick()
+        self.traffic.tick(now)
 
     def cut_leaderless(self) -> None:
         """End the calls that require a leader."""
@@ -107,34 +114,25 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     maintenance = MaintenanceApi(
         dispatcher, header, server.upkeep.maintenance, server.cluster.leader_transfer, server.cluster.downgrades, tasks
     )
-    health = HealthApi()
     auth = AuthApi(service, dispatcher, header, permissions.auth, server.passwords, server.log)
     common_name = _common_name if config.client_cert_auth else no_common_name
     authenticator = Authenticator(permissions.auth, server.log, common_name)
     permission = StreamPermission(authenticator, permissions)
+    traffic = TrafficInterceptor(build_traffic(server, config), permissions.auth, authenticator)
+    observed = ObservedPermission(traffic, permission)
     paused = PausedStreams(scheduler)
-    watch = WatchApi(server.watches, paused, loop=scheduler, has_leader=has_leader, permission=permission)
-    keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=permission)
+    watch = WatchApi(server.watches, paused, loop=scheduler, has_leader=has_leader, permission=observed)
+    keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=observed)
     ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
     methods: Methods = {
-        b"/etcdserverpb.KV/Range": UnaryMethod(kv.range),
-        b"/etcdserverpb.KV/RangeStream": StreamMethod(ranges.open),
-        b"/etcdserverpb.KV/Put": UnaryMethod(kv.put),
-        b"/etcdserverpb.KV/DeleteRange": UnaryMethod(kv.delete_range),
-        b"/etcdserverpb.KV/Txn": UnaryMethod(kv.txn),
-        b"/etcdserverpb.KV/Compact": UnaryMethod(kv.compact),
+        **_kv_methods(kv, ranges),
         b"/etcdserverpb.Watch/Watch": StreamMethod(watch.open),
-        b"/etcdserverpb.Lease/LeaseGrant": UnaryMethod(lease.grant),
-        b"/etcdserverpb.Lease/LeaseRevoke": UnaryMethod(lease.revoke),
-        b"/etcdserverpb.Lease/LeaseKeepAlive": StreamMethod(keep_alive.open),
-        b"/etcdserverpb.Lease/LeaseTimeToLive": UnaryMethod(lease.time_to_live),
-        b"/etcdserverpb.Lease/LeaseLeases": UnaryMethod(lease.leases),
+        **_lease_methods(lease, keep_alive),
         **_cluster_methods(cluster),
         **_maintenance_methods(maintenance),
         **_auth_methods(auth),
-        b"/grpc.health.v1.Health/Check": UnaryMethod(health.check),
-        b"/grpc.health.v1.Health/List": UnaryMethod(health.list),
-        b"/grpc.health.v1.Health/Watch": StreamMethod(health.watch),
+        **_health_methods(HealthApi()),
+        TOP_PATH: UnaryMethod(TopApi(traffic.traffic, header, permissions.auth).top),
     }
     local = LocalMethods(methods)
     _add_queues(methods, local, tasks)
@@ -143,13 +141,16 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         dispatcher=dispatcher,
         watch=watch,
         keep_alive=keep_alive,
-        interceptors=_add_interceptors(server, methods, authenticator, tasks),
+        interceptors=_add_interceptors(server, methods, authenticator, traffic),
         local=local,
         gateway=LocalMethods(methods, are_counted=True),
+        traffic=traffic.traffic,
     )
 
 
-def _add_interceptors(server: Server, methods: Methods, authenticator: Authenticator, tasks: TaskOwner) -> Interceptors:
+def _add_interceptors(
+    server: Server, methods: Methods, authenticator: Authenticator, traffic: TrafficInterceptor
+) -> Interceptors:
     """Install the interceptors that are needed now, and again when the member's status changes."""
     auth, behavior = server.auth, server.settings.behavior
     if behavior.checks_client_api_version:
@@ -159,10 +160,10 @@ def _add_interceptors(server: Server, methods: Methods, authenticator: Authentic
         authenticator,
         progress=server.raft,
         reader=server.service,
-        tasks=tasks,
+        tasks=server.tasks,
         translates_errors=behavior.translates_maintenance_errors,
     )
-    interceptors = Interceptors(methods, server.raft, user_check, server.replay, behavior.not_capable_code)
+    interceptors = Interceptors(methods, server.raft, user_check, server.replay, behavior.not_capable_code, traffic)
     interceptors.refresh()
     return interceptors
 
@@ -178,6 +179,35 @@ def _add_queues(methods: Methods, local: LocalMethods, tasks: TaskOwner) -> None
     methods[b"/v3electionpb.Election/Leader"] = StreamMethod(election.leader)
     methods[b"/v3electionpb.Election/Observe"] = StreamMethod(election.observe)
     methods[b"/v3electionpb.Election/Resign"] = StreamMethod(election.resign)
+
+
+def _kv_methods(kv: KvApi, ranges: RangeStreamApi) -> Methods:
+    return {
+        b"/etcdserverpb.KV/Range": UnaryMethod(kv.range),
+        b"/etcdserverpb.KV/RangeStream": StreamMethod(ranges.open),
+        b"/etcdserverpb.KV/Put": UnaryMethod(kv.put),
+        b"/etcdserverpb.KV/DeleteRange": UnaryMethod(kv.delete_range),
+        b"/etcdserverpb.KV/Txn": UnaryMethod(kv.txn),
+        b"/etcdserverpb.KV/Compact": UnaryMethod(kv.compact),
+    }
+
+
+def _health_methods(health: HealthApi) -> Methods:
+    return {
+        b"/grpc.health.v1.Health/Check": UnaryMethod(health.check),
+        b"/grpc.health.v1.Health/List": UnaryMethod(health.list),
+        b"/grpc.health.v1.Health/Watch": StreamMethod(health.watch),
+    }
+
+
+def _lease_methods(lease: LeaseApi, keep_alive: LeaseKeepAliveApi) -> Methods:
+    return {
+        b"/etcdserverpb.Lease/LeaseGrant": UnaryMethod(lease.grant),
+        b"/etcdserverpb.Lease/LeaseRevoke": UnaryMethod(lease.revoke),
+        b"/etcdserverpb.Lease/LeaseKeepAlive": StreamMethod(keep_alive.open),
+        b"/etcdserverpb.Lease/LeaseTimeToLive": UnaryMethod(lease.time_to_live),
+        b"/etcdserverpb.Lease/LeaseLeases": UnaryMethod(lease.leases),
+    }
 
 
 def _cluster_methods(cluster: ClusterApi) -> Methods:

@@ -7,8 +7,10 @@ from collections.abc import Mapping, Sequence
 from prometheus_client.core import CollectorRegistry
 
 from etcdkit.api.ops.source import RaisedAlarm
+from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.base.ids import format_id
 from etcdkit.embed.metrics_refresh import refresh
+from etcdkit.embed.traffic import refresh_traffic
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.metrics.registry import Metrics
 from etcdkit.server.metrics.source import HealthCounts
@@ -19,7 +21,8 @@ from etcdkit.state.alarm import name_alarm
 class ServerOps:
     """The operations view of one server."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: Server, traffic: Traffic | None = None) -> None:
+        self._traffic = traffic
         self._server = server
         self._source = server.metrics
         self._source.server_version = server.settings.behavior.version
@@ -51,6 +54,8 @@ class ServerOps:
             await self._server.service.wait_linearizable()
 
     def metrics_text(self) -> bytes:
+        if self._traffic is not None:
+            refresh_traffic(self._source, self._traffic)
         return self._metrics.text()
 
     def raft_status(self) -> Mapping[str, object]:

@@ -7,6 +7,7 @@ import functools
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
+from etcdkit.api.traffic.top import TOP_PATH
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info
@@ -14,6 +15,7 @@ from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.traffic import open_audit_log
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES, GrpcServer, ServerLimits
@@ -67,11 +69,13 @@ class Services:
             on_status_change=self._on_status_change,
             on_failure=self._refuse_all,
         )
-        server.metrics.grpc_methods = api.methods
+        # The metrics of gRPC have the same labels as etcd's.
+        server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != TOP_PATH}
         if config.metrics == EXTENSIVE:
             _time_calls(server)
         if config.has_pprof:
             log_info(server.log, "pprof is enabled", path="/debug/pprof")
+        open_audit_log(api.traffic, config)
 
     def _client_muxes(self, tls: MemberTls, http: ProtocolServer) -> list[Mux]:
         config, grpc = self._config, self._grpc
@@ -169,6 +173,8 @@ class Services:
         if self._web is not None:
             self._web.abort()
         self._peers.abort()
+        if self._api.traffic.audit is not None:
+            self._api.traffic.audit.close()
 
 
 def _import_web() -> type[Web]:

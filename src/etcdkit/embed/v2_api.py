@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from starlette.routing import BaseRoute
 
+from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.app import v2_routes
 from etcdkit.api.v2.auth import AuthHandler
@@ -30,7 +31,7 @@ class V2Api(NamedTuple):
     keys: KeysHandler | None = None
 
 
-def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V2Api:
+def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traffic: Traffic) -> V2Api:
     """Return the API. It is empty from --v2-deprecation=write-only on: 3.5 refuses to start with both."""
     if not is_v2_served(config):
         return V2Api()
@@ -42,6 +43,7 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V
         are_names_users=config.client_cert_auth,
         is_read_only=lambda: is_open_unasked(server, config) and not has_keys(v2store),
     )
+    traffic.is_v2_protected = lambda: access.is_checked
     members = MembersHandler(
         server.membership,
         server.cluster.reconfiguration,
@@ -52,4 +54,4 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince) -> V
     )
     stats = StatsHandler(server.raft, server.membership, v2store, server.peers.network, leader_since, time.time_ns)
     keys = KeysHandler(server.v2_keys, access, server.cluster_id)
-    return V2Api(v2_routes(keys, members, stats, AuthHandler(auth, access, server.cluster_id)), keys)
+    return V2Api(v2_routes(keys, members, stats, AuthHandler(auth, access, server.cluster_id), traffic), keys)

@@ -38,14 +38,14 @@ class Web:
         leader_since: LeaderSince,
         body_bytes_max: int,
     ) -> None:
-        ops = ServerOps(server)
-        v2 = build_v2_api(server, config, leader_since)
+        ops = ServerOps(server, api.traffic)
+        v2 = build_v2_api(server, config, leader_since, api.traffic)
         self._peer_channels = make_peer_channels(tls, server.log)
         middleware = _build_client_app(server, config, api, ops, v2.routes)
         self.clients_app = add_dashboard(middleware, server, config, tls, ops, api.local, self._peer_channels)
         plain = None
         if v2.keys is not None:
-            plain = PlainKeys(v2.keys, middleware, server.state.v2store, lambda: server.service.is_stopped)
+            plain = PlainKeys(v2.keys, middleware, server.state.v2store, lambda: server.service.is_stopped, api.traffic)
         self.clients = HttpServer(
             self.clients_app,
             loop=loop,

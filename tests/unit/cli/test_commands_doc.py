@@ -34,6 +34,7 @@ ELSEWHERE = {
     "etcdctl make-mirror": "test_mirror_real.py",
     "etcdctl options": "new in etcd 3.7: test_outputs_of_versions_real.py",
     "etcdctl snapshot restore": "compared together with `etcdutl`",
+    "etcdctl top": "etcd has none",
     "etcdctl usage": "etcd has none",
     "etcdutl backup": "test_etcdutl_directories_real.py",
     "etcdutl check v2store": "newer than 3.5.1",

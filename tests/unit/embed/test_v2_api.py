@@ -1,11 +1,13 @@
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.v2_api import build_v2_api
@@ -19,7 +21,10 @@ from tests.unit.event_loop import run
 def test_it_is_there_unless_it_is_turned_off(tmp_path: Path, settings: dict[str, Any], is_there: bool) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path, **settings) as (server, _):
-            assert bool(build_v2_api(server, config_of(server), LeaderSince(server.raft)).routes) == is_there
+            assert (
+                bool(build_v2_api(server, config_of(server), LeaderSince(server.raft), Traffic(time.monotonic)).routes)
+                == is_there
+            )
 
     run(scenario())
 

@@ -72,14 +72,17 @@ class V2Access:
 
     async def _find_user(self, request: HttpRequest) -> User | None:
         header = request.headers.get(b"authorization", b"").decode("latin-1")
+        user = None
         try:
             if header:
-                return await self._log_in(header)
-            if self._are_names_users and request.common_name:
-                return self._store.get_user(request.common_name)
+                user = await self._log_in(header)
+            elif self._are_names_users and request.common_name:
+                user = self._store.get_user(request.common_name)
         except Refusal:  # the user does not exist
             pass
-        return None
+        if user is not None:
+            request.username = user.name
+        return user
 
     async def _log_in(self, header: str) -> User | None:
         """Return the user of an Authorization header (basic authentication). Raise Refusal, EtcdError."""
@@ -98,6 +101,12 @@ class V2Access:
             return self._store.get_role(name)
         except Refusal:
             return None
+
+
+def claimed_name(request: HttpRequest) -> bytes:
+    """Return the name in the Authorization header. Without a colon there is none: all of it may be a secret."""
+    name, colon, _ = _read_credentials(request.headers.get(b"authorization", b"").decode("latin-1")).partition(b":")
+    return name if colon else b""
 
 
 def _read_credentials(header: str) -> bytes:

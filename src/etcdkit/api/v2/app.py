@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from urllib.parse import unquote_to_bytes
 
 from starlette.routing import BaseRoute, Match
@@ -19,39 +20,45 @@ from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.exchange import Gone, Header, HttpExchange
 from etcdkit.api.ops.middleware import COMMON_NAME
+from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.api.traffic.v2 import V2Visit
 from etcdkit.api.v2.auth import AUTH_PATH, AuthHandler
-from etcdkit.api.v2.exchange import HttpResponse
+from etcdkit.api.v2.exchange import HttpResponse, message_response
 from etcdkit.api.v2.form import FORM_METHODS
 from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
 from etcdkit.api.v2.members import MACHINES_PATH, MEMBERS_PATH, MembersHandler
 from etcdkit.api.v2.stats import STATS_PATH, StatsHandler
+from etcdkit.base.errors import RequestTooManyRequests
 from etcdkit.transport.http1.plain import HttpRequest
 
-# Answers a request. Raise Gone.
-Serve = Callable[[HttpExchange, HttpRequest], Awaitable[None]]
+Answer = Callable[[HttpRequest], Awaitable[HttpResponse | Waiting]]
 
 
 def v2_routes(
-    keys: KeysHandler, members: MembersHandler, stats: StatsHandler, auth: AuthHandler
+    keys: KeysHandler, members: MembersHandler, stats: StatsHandler, auth: AuthHandler, traffic: Traffic
 ) -> Sequence[BaseRoute]:
     """Return the routes for an application of Starlette."""
+    too_many = message_response(429, RequestTooManyRequests.text)
     return [
-        V2Route(PREFIX, _serve_keys(keys)),
-        V2Route(MEMBERS_PATH, _serve_page(members.handle_members)),
-        V2Route(MACHINES_PATH, _serve_page(members.handle_machines)),
-        V2Route(STATS_PATH, _serve_page(stats.handle)),
-        V2Route(AUTH_PATH, _serve_page(auth.handle)),
+        V2Route(PREFIX, partial(_answer_keys, keys), traffic, keys.refuse(RequestTooManyRequests())),
+        V2Route(MEMBERS_PATH, members.handle_members, traffic, too_many),
+        V2Route(MACHINES_PATH, members.handle_machines, traffic, too_many),
+        V2Route(STATS_PATH, stats.handle, traffic, too_many),
+        V2Route(AUTH_PATH, auth.handle, traffic, too_many),
     ]
 
 
 class V2Route(BaseRoute):
     """A path and everything below it."""
 
-    def __init__(self, path: str, serve: Serve) -> None:
+    def __init__(self, path: str, answer: Answer, traffic: Traffic, too_many: HttpResponse) -> None:
+        """`too_many` is the response to a client above its limits."""
         self._path = path
         self._below = path.rstrip("/") + "/"
-        self._serve = serve
+        self._answer = answer
+        self._traffic = traffic
+        self._too_many = too_many
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         path = scope["path"]
@@ -61,34 +68,42 @@ class V2Route(BaseRoute):
     async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
         exchange = HttpExchange(scope, receive, send)
         try:
-            await self._serve(exchange, await read_request(scope, exchange))
+            outcome = await self._observe(exchange, await read_request(scope, exchange))
+            if isinstance(outcome, Waiting):
+                await _tell_events(exchange, outcome)
+            else:
+                await respond(exchange, outcome)
         except Gone:
             return
 
+    async def _observe(self, exchange: HttpExchange, request: HttpRequest) -> HttpResponse | Waiting:
+        """Return the answer, if the client is within its limits, and tell `Traffic` of it."""
+        traffic = self._traffic
+        visit = V2Visit(traffic, request, exchange.peer, request.common_name, traffic.sampler.take_weight())
+        if not visit.maybe_admit():
+            assert traffic.limits is not None
+            visit.note_end(self._too_many, True)
+            is_due = asyncio.Event()
+            traffic.limits.hold(visit.size, None, is_due.set)
+            await is_due.wait()
+            return self._too_many
+        gone = asyncio.ensure_future(exchange.wait_gone()) if traffic.audit is not None and visit.is_write else None
+        response = None
+        try:
+            outcome = await self._answer(request)
+            response = outcome.head if isinstance(outcome, Waiting) else outcome
+            return outcome
+        finally:
+            visit.note_end(response, response is not None and not (gone is not None and gone.done()))
+            if gone is not None:
+                gone.cancel()
 
-def _serve_page(answer: Callable[[HttpRequest], Awaitable[HttpResponse]]) -> Serve:
-    """Serve requests that get one answer."""
 
-    async def serve(exchange: HttpExchange, request: HttpRequest) -> None:
-        await respond(exchange, await answer(request))
-
-    return serve
-
-
-def _serve_keys(keys: KeysHandler) -> Serve:
-    """Serve /v2/keys, where clients may also wait for events."""
-
-    async def serve(exchange: HttpExchange, request: HttpRequest) -> None:
-        refusal = await keys.check_user(request) if keys.needs_check else None
-        outcome = refusal or keys.handle(request)
-        if isinstance(outcome, Proposed):
-            outcome = await _wait_response(outcome)
-        if isinstance(outcome, Waiting):
-            await _tell_events(exchange, outcome)
-        else:
-            await respond(exchange, outcome)
-
-    return serve
+async def _answer_keys(keys: KeysHandler, request: HttpRequest) -> HttpResponse | Waiting:
+    """Answer /v2/keys, where clients may also wait for events."""
+    refusal = await keys.check_user(request) if keys.needs_check else None
+    outcome = refusal or keys.handle(request)
+    return await _wait_response(outcome) if isinstance(outcome, Proposed) else outcome
 
 
 async def _wait_response(proposed: Proposed) -> HttpResponse:

@@ -1,7 +1,7 @@
 """A fast path for plain requests to /v2/keys: without the ASGI application, but with the same handler.
 
 Some requests are left to the application: with authentication on, with an Origin header, and streams, since only a task
-can wait for a slow client.
+can wait for a slow client; and all of them while clients have limits or reads are audited.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from typing import Final
 from urllib.parse import unquote_to_bytes
 
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.api.traffic.v2 import V2Visit
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
@@ -25,13 +27,20 @@ class PlainKeys:
     """The service of one member."""
 
     def __init__(
-        self, keys: KeysHandler, middleware: HttpMiddleware, v2store: V2Store, is_stopped: Callable[[], bool]
+        self,
+        keys: KeysHandler,
+        middleware: HttpMiddleware,
+        v2store: V2Store,
+        is_stopped: Callable[[], bool],
+        traffic: Traffic,
     ) -> None:
         """`is_stopped` returns whether the member has failed or stopped: then it repeats no answers."""
         self._keys = keys
         self._v2store = v2store
         self._middleware = middleware
         self._is_stopped = is_stopped
+        self._traffic = traffic
+        self._is_off = traffic.limits is not None or (traffic.audit is not None and traffic.audit.has_reads)
         self._fields = b"".join([b"%s: %s\r\n" % (name.title(), value) for name, value in middleware.cors_headers("")])
 
     def serve(self, request: HttpRequest, reply: PlainReply) -> bool:
@@ -39,6 +48,9 @@ class PlainKeys:
         if request.answer is not None:
             if request.answer.state == self._state() and not self._is_stopped():
                 self._v2store.stats.gets_success += 1
+                visit = self._begin(request, reply)
+                if visit is not None:
+                    self._traffic.count_answer(visit, len(request.answer.sent.partition(b"\r\n\r\n")[2]))
                 reply.open()
                 reply.send_again(request.answer.sent)
                 return True
@@ -46,7 +58,7 @@ class PlainKeys:
         path, headers = request.path, request.headers
         if not path.startswith(PREFIX) or path[len(PREFIX) : len(PREFIX) + 1] not in ("", "/"):
             return False
-        if self._keys.needs_check or b"origin" in headers:
+        if self._is_off or self._keys.needs_check or b"origin" in headers:
             return False
         if request.query and b"stream" in unquote_to_bytes(request.query):
             return False
@@ -54,12 +66,15 @@ class PlainKeys:
         if not (is_host_allowed or reply.is_secure):
             return False
         reply.open()
+        visit = self._begin(request, reply)
         outcome = self._keys.handle(request)
         if isinstance(outcome, Proposed):
-            self._send_later(reply, outcome)
+            self._send_later(reply, outcome, visit)
         elif isinstance(outcome, Waiting):
             self._tell_events(reply, outcome)
         else:
+            if visit is not None:
+                visit.note_end(outcome, True)
             sent = reply.send(outcome.status, self._fields + outcome.fields, outcome.body)
             # Not cached: responses with a `ttl`, which counts down, and those whose Host is allowed only because of
             # TLS.
@@ -68,12 +83,25 @@ class PlainKeys:
                 request.answer = PlainAnswer(self._state(), sent)
         return True
 
+    def _begin(self, request: HttpRequest, reply: PlainReply) -> V2Visit | None:
+        """Return a visit if the request is counted or audited. No read is denied here, so none is audited."""
+        traffic = self._traffic
+        weight = traffic.sampler.take_weight()
+        if not weight and (traffic.audit is None or request.method == "GET"):
+            return None
+        visit = V2Visit(traffic, request, reply.peer, reply.common_name, weight)
+        is_admitted = visit.maybe_admit()
+        assert is_admitted, "there are no limits on this path"
+        return visit
+
     def _state(self) -> tuple[object, ...]:
         """Return everything that the response to a read depends on: the tree, and the values in the headers."""
         return self._v2store.current_index, self._keys.raft_state(), date_line()
 
-    def _send_later(self, reply: PlainReply, proposed: Proposed) -> None:
+    def _send_later(self, reply: PlainReply, proposed: Proposed, visit: V2Visit | None) -> None:
         def send(response: HttpResponse) -> None:
+            if visit is not None:
+                visit.note_end(response, reply.is_open)
             reply.send(response.status, self._fields + response.fields, response.body)
 
         proposed.respond = send

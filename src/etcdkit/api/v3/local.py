@@ -121,11 +121,11 @@ class LocalCall:
         self.deadline: float | None = None
         self.closed = False
         self.answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        self._origin = origin
+        self.origin = origin
 
     @property
     def peer(self) -> str:
-        return self._origin.peer
+        return self.origin.peer
 
     @property
     def connection(self) -> object:
@@ -144,7 +144,7 @@ class LocalCall:
         return None
 
     def metadata(self, name: bytes) -> bytes | None:
-        return self._origin.metadata(name)
+        return self.origin.metadata(name)
 
     def defer(self) -> bool:
         """Return False: callers inside the process read all their answers."""

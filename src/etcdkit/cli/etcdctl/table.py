@@ -320,6 +320,19 @@ ROOT: Final = Command(
             module="usage",
             is_addition=True,
         ),
+        Command(
+            "top",
+            "[options]",
+            "Shows the busiest clients and prefixes of the last minute",
+            flags=(
+                CLUSTER_FLAG,
+                CommandFlag("depth", INT, "2", "folders of a prefix, at most 4"),
+                CommandFlag("limit", INT, "10", "rows of each list, at most 100"),
+                CommandFlag("sort-by", STRING, "requests", "requests or bytes"),
+            ),
+            module="top",
+            is_addition=True,
+        ),
         Command("help", "[command]", "Explains a command", details="etcdctl help [path to command]", module="help"),
     ),
 )

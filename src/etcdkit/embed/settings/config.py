@@ -182,6 +182,16 @@ class Config(ServerSettings):
     enable_dashboard: str = "loopback"
     dashboard_changes_without_auth: bool = False
 
+    # Audit log, and limits for one client
+    audit_log: str = ""
+    audit_log_reads: bool = False
+    audit_log_max_megabytes: int = 100
+    audit_log_max_backups: int = 10
+    client_limit_requests: int = 0
+    client_limit_bytes: int = 0
+    client_limit_by: str = "user"
+    client_limit_exempt: tuple[str, ...] = ()
+
     # Unsafe
     force_new_cluster: bool = False
     unsafe_no_fsync: bool = False

@@ -42,6 +42,8 @@ def check_config(config: Config) -> None:
     if config.slow_disk_handover_seconds < 0:
         shown = format_duration(config.slow_disk_handover_seconds)
         raise ConfigError(f"--slow-disk-handover must not be negative (set to {shown})")
+    if config.audit_log_reads and not config.audit_log:
+        raise ConfigError("--audit-log-reads requires --audit-log")
     if config.reclaim_space_at_percent > 100:
         raise ConfigError(f"--reclaim-space-at-percent must be at most 100 (set to {config.reclaim_space_at_percent})")
     if config.enable_lease_checkpoint_persist and not config.enable_lease_checkpoint:

@@ -42,6 +42,8 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcd_server_quota_backend_bytes", "gauge", "Size at which the NOSPACE alarm rises.", "quota_backend_bytes"),
     Family("etcd_server_snapshot_apply_in_progress_total", "gauge", "1 while a received snapshot is applied, else 0.", "snapshot_apply_in_progress_total"),
     Family("etcd_server_apply_duration_seconds", "histogram", "Time to apply an entry.", "apply_duration_seconds", ("version", "op", "success")),
+    Family("etcdkit_audit_lines_dropped_total", "counter", "Lines that the audit log lacks because its disk was `slow` or gave an `error`; with `--audit-log`.", "audit_lines_dropped_total", ("reason",)),
+    Family("etcdkit_client_requests_limited_total", "counter", "Requests refused because a client was above its limit of `requests` or `bytes`; with `--client-limit-*`.", "client_requests_limited_total", ("limit",)),
     Family("etcdkit_pause_duration_seconds", "histogram", "Pieces of work that all requests had to wait for, of 20 ms and more.", "pause_duration_seconds", ("work",)),
     # mvcc
     Family("etcd_mvcc_put_total", "counter", "Puts applied by this member.", "put_total"),

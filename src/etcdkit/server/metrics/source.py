@@ -114,6 +114,8 @@ class MetricsSource:
     snapshot_apply_in_progress_total: int = 0
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
+    audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason
+    client_requests_limited_total: Counts = field(default_factory=dict)  # limit
     health: HealthCounts = field(default_factory=HealthCounts)
 
     # mvcc

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -15,6 +16,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from etcdkit.api.ops.app import application
+from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.embed.v2_api import build_v2_api
 from etcdkit.server.server import Server
@@ -29,7 +31,9 @@ class V2Api:
     def __init__(self, server: Server) -> None:
         self.server = server
         self.common_name: str | None = None  # of the client's certificate
-        self._app = application(build_v2_api(server, config_of(server), LeaderSince(server.raft)).routes)
+        self._app = application(
+            build_v2_api(server, config_of(server), LeaderSince(server.raft), Traffic(time.monotonic)).routes
+        )
 
     def begin(
         self, method: str, target: str, body: bytes = b"", headers: dict[str, str] | None = None

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.keys import Proposed
 from etcdkit.api.v2.leader_since import LeaderSince
@@ -32,13 +33,14 @@ class Connection:
     """A client of a server; requests are remembered as on a server."""
 
     def __init__(self, server: Server, middleware: HttpMiddleware | None = None, *, is_secure: bool = False) -> None:
-        keys = build_v2_api(server, config_of(server), LeaderSince(server.raft)).keys
+        keys = build_v2_api(server, config_of(server), LeaderSince(server.raft), Traffic(time.monotonic)).keys
         assert keys is not None
         self._service = PlainKeys(
             keys,
             middleware or HttpMiddleware(V2Api(server)._app),
             server.recovered.v2store,
             lambda: server.service.is_stopped,
+            Traffic(time.monotonic),
         )
         self._reader = PlainReader()
         self.written: list[bytes] = []
@@ -206,7 +208,7 @@ def test_unknown_hosts_get_nothing_without_tls(tmp_path: Path) -> None:
 def test_a_bug_in_a_response_is_answered(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, _):
-            handler = build_v2_api(server, config_of(server), LeaderSince(server.raft)).keys
+            handler = build_v2_api(server, config_of(server), LeaderSince(server.raft), Traffic(time.monotonic)).keys
             assert handler is not None
             responses: list[HttpResponse] = []
             proposed = Proposed(handler, False)

@@ -56,6 +56,7 @@ RULES: Final = {
     b"/etcdserverpb.Maintenance/Snapshot": ROOT_UNTRANSLATED,
     b"/etcdserverpb.Maintenance/MoveLeader": ROOT,
     b"/etcdserverpb.Maintenance/Downgrade": ROOT,
+    b"/etcdkit.Traffic/Top": LOG_IN,
 }
 UNTRANSLATED: Final[dict[type[EtcdError], str]] = {
     UserEmpty: "auth: user name is empty",
@@ -182,7 +183,7 @@ def check_valid(auth_info: AuthInfo) -> None:
 
 
 def _needs_user(path: bytes) -> bool:
-    return path.startswith(b"/etcdserverpb.") and path != AUTHENTICATE_PATH
+    return path.startswith((b"/etcdserverpb.", b"/etcdkit.")) and path != AUTHENTICATE_PATH
 
 
 def _alarm_rule(call: Call) -> int:

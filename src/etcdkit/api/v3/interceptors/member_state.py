@@ -1,14 +1,14 @@
 """Interceptors for the member's state: replaying, learner, no leader, authentication on, failed.
 
-    voter with a leader    all methods; no interceptor in front of the handlers
+    voter with a leader    all methods; none of these interceptors in front of the handlers
     replaying its log      no method; only the peer port is open by then
-    learner                only serializable ranges, Status, and snapshots
+    learner                only serializable ranges, Status, Top, and snapshots
     no leader              calls that require a leader (metadata `hasleader: true`) get an error
     authentication on      the user of each call is found first (`auth`)
     failed                 no method any more: the state in memory may be ahead of the log
 
 These states are rare or not used by all clusters, so the interceptors are installed only while they are needed:
-`refresh` installs and removes them, `shut` replaces all handlers.
+`refresh` installs and removes them, `shut` replaces all handlers. That of `api.traffic` is always there, before them.
 
 Upstream: api/v3rpc/interceptor.go.
 """
@@ -20,6 +20,8 @@ from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 
+from etcdkit.api.traffic.top import TOP_PATH
+from etcdkit.api.traffic.v3 import TrafficInterceptor
 from etcdkit.api.v3.interceptors.auth import AuthInterceptor
 from etcdkit.base.errors import NoLeader, NotCapable, NotSupportedForLearner, Stopped
 from etcdkit.pb import rpc_pb2
@@ -45,6 +47,7 @@ class Interceptors:
         auth: AuthInterceptor | None = None,
         replay: LogReplay | None = None,
         not_capable_code: int = NotCapable.code,
+        traffic: TrafficInterceptor | None = None,
     ) -> None:
         self._not_capable_code = not_capable_code
         self._replay = replay
@@ -52,6 +55,10 @@ class Interceptors:
         self._auth = auth
         self._methods = methods
         self._open: dict[bytes, Handler] = {path: method.handler for path, method in methods.items()}
+        self._traffic = traffic
+        for path, method in methods.items():
+            method.handler = self._observe(path, method, method.handler)
+        self._unguarded = {path: method.handler for path, method in methods.items()}
         self._guards = (False, False)  # for the member's state, for authentication
         self._is_shut = False
 
@@ -70,13 +77,18 @@ class Interceptors:
             handler = self._open[path]
             if guards[1]:
                 handler = self._guard_by_user(path, method, handler)
-            method.handler = self._guard(path, method, handler) if has_fault else handler
+            if has_fault:
+                handler = self._guard(path, method, handler)
+            method.handler = self._observe(path, method, handler) if any(guards) else self._unguarded[path]
 
     def shut(self) -> None:
         """The member has failed: from now on every call gets the error that it has stopped."""
         self._is_shut = True
         for method in self._methods.values():
             method.handler = _refuse_stream if isinstance(method, StreamMethod) else _refuse
+
+    def _observe(self, path: bytes, method: UnaryMethod | StreamMethod, handler: Handler) -> Handler:
+        return handler if self._traffic is None else self._traffic.wrap(path, isinstance(method, StreamMethod), handler)
 
     def _guard_by_user(self, path: bytes, method: UnaryMethod | StreamMethod, handler: Handler) -> Handler:
         assert self._auth is not None
@@ -115,7 +127,7 @@ def _refuse_stream(call: Call) -> Any:
 
 
 def _is_for_learners(path: bytes, call: Call) -> bool:
-    if path == STATUS_PATH:
+    if path in (STATUS_PATH, TOP_PATH):
         return True
     if path != RANGE_PATH:
         return False

@@ -18,25 +18,17 @@ from etcdkit.transport.grpc.call import Call
 REASON: Final = "rpc error: code = {code} desc = {text}"
 
 
+def show_reason(error: EtcdError) -> str:
+    """Return the text with which a watch is refused."""
+    return REASON.format(code=CODE_NAMES[error.code], text=error.text)
+
+
 class StreamPermission:
-    """Implements `api.v3.watch.Permission` and `api.v3.lease_keepalive.RenewPermission`."""
+    """The checks. A watch is checked like a range, with the end that the client sent (CVE-2026-73499)."""
 
     def __init__(self, authenticator: Authenticator, permissions: Permissions) -> None:
         self._authenticator = authenticator
         self._permissions = permissions
-
-    def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
-        """Return None, or the reason to refuse. The range is the one that the client sent (CVE-2026-73499)."""
-        auth = self._permissions.auth
-        if not auth.is_enabled:
-            return None
-        try:
-            auth_info = self._authenticator.identify(call)
-            check_valid(auth_info)
-            auth.check_read(auth_info, key, range_end)
-        except EtcdError as error:
-            return REASON.format(code=CODE_NAMES[error.code], text=error.text)
-        return None
 
     def check_renew(self, call: Call, lease_id: int) -> None:
         """Raise EtcdError unless the user may write all keys of the lease."""

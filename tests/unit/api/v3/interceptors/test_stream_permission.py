@@ -23,7 +23,7 @@ def permission_of(world: AuthWorld) -> StreamPermission:
 def test_watches(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_auth_world(tmp_path) as world:
-            permission = permission_of(world)
+            permission = world.api.watch._permission
             assert permission.check_watch(TokenCall(b"", None), b"z", b"") is None
             await world.switch_on()
             call = TokenCall(b"", world.tokens["u"])

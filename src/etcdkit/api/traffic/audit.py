@@ -1,0 +1,93 @@
+"""The audit log: makes one line of JSON for a request, and passes the lines to the file in batches.
+
+A line is made when the result is known. Its parts are chosen one by one (`v3_fields`, `v2`): nothing of a request or of
+an error is copied as a whole, so no value, password or token can get in.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from json.encoder import encode_basestring
+from typing import Final
+
+from etcdkit.api.traffic.audit_file import AuditFile, format_moment
+from etcdkit.api.traffic.visit import DENIED, LIMITED, UNCERTAIN, Visit
+from etcdkit.base.key_text import key_text
+
+# Longer keys and names are cut. A byte takes at most five characters.
+TEXT_BYTES_MAX: Final = 1024
+# No text of `key_text` ends like this.
+CUT_MARK: Final = "\\..."
+# A batch is passed on when it has this age, or about this size.
+BATCH_SECONDS: Final = 0.05
+BATCH_CHARACTERS: Final = 128 * 1024
+_USER_IN_URL: Final = re.compile(r"(?<=//)[^/]*@")
+
+
+def text_field(label: str, data: bytes) -> str:
+    """Return a field of a line, with the comma before it; nothing if `data` is empty."""
+    if not data:
+        return ""
+    text = key_text(data) if len(data) <= TEXT_BYTES_MAX else key_text(data[:TEXT_BYTES_MAX]) + CUT_MARK
+    return f',"{label}":{encode_basestring(text)}'
+
+
+def lease_field(lease: int) -> str:
+    """Return the id as etcdctl prints it."""
+    return f',"lease":"{lease:016x}"' if lease else ""
+
+
+def urls_field(label: str, text: str) -> str:
+    """As `text_field`, without the users and passwords that URLs may have."""
+    return text_field(label, _USER_IN_URL.sub("", text).encode())
+
+
+class AuditLog:
+    """The audit log of one member."""
+
+    def __init__(self, file: AuditFile, loop: asyncio.AbstractEventLoop, *, has_reads: bool) -> None:
+        self.file = file
+        self.has_reads = has_reads
+        # Writes whose task a stop may cancel before they have a result, with the fields of their request.
+        self.unfinished: dict[Visit, str] = {}
+        self._loop = loop
+        self._lines: list[str] = []
+        self._characters = 0
+        self._moment_ms = 0
+        self._moment = ""
+
+    def wants(self, result: str, is_write: bool) -> bool:
+        return is_write or self.has_reads or result == DENIED or result == LIMITED
+
+    def write(self, visit: Visit, fields: str, result: str, is_answered: bool) -> None:
+        """Add a line. `is_answered` is False if the client has gone or its deadline has passed."""
+        moment_ms = int(time.time() * 1000)
+        if moment_ms != self._moment_ms:
+            self._moment_ms, self._moment = moment_ms, format_moment(moment_ms)
+        names = text_field("user", visit.username) + text_field("certificate", visit.certificate)
+        end = "}\n" if is_answered else ',"answered":false}\n'
+        line = (
+            f'{{"time":"{self._moment}","address":{encode_basestring(visit.peer)}{names},"api":"{visit.api}",'
+            f'"method":"{visit.method}","result":"{result}"{fields}{end}'
+        )
+        if not self._lines:
+            self._loop.call_later(BATCH_SECONDS, self.flush)
+        self._lines.append(line)
+        self._characters += len(line)
+        if self._characters >= BATCH_CHARACTERS:
+            self.flush()
+
+    def flush(self) -> None:
+        if self._lines:
+            self.file.add("".join(self._lines).encode("utf-8", "replace"), len(self._lines))
+            self._lines, self._characters = [], 0
+
+    def close(self) -> None:
+        """The member has stopped."""
+        for visit, fields in self.unfinished.items():
+            self.write(visit, fields, UNCERTAIN, False)
+        self.unfinished.clear()
+        self.flush()
+        self.file.close()

@@ -1,0 +1,314 @@
+"""Takes the calls of the v3 API to `Traffic`. It is the outermost interceptor, so it sees the refusals of the others.
+
+    unary methods                      the handler gets an `ObservedCall`, which notes the answer
+    streams with one request           the same, from that request on (locks, elections, snapshots, streamed ranges)
+    Watch, LeaseKeepAlive              each watch and renewal is a request: see `ObservedPermission`
+
+The calls that a lock or an election makes inside the member have their own audit lines, but are neither counted nor
+limited: the client has made one request, and a refusal in the middle would leave its key behind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from etcdkit.api.gateway.origin import HttpOrigin
+from etcdkit.api.traffic.audit import AuditLog
+from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.api.traffic.v3_fields import READ, MethodFacts
+from etcdkit.api.traffic.v3_results import find_result, show_error
+from etcdkit.api.traffic.v3_txn import show_ops
+from etcdkit.api.traffic.visit import DONE, UNCERTAIN, Visit
+from etcdkit.api.v3.interceptors.authentication import Authenticator
+from etcdkit.api.v3.local import LocalCall
+from etcdkit.base.errors import CANCELED, INTERNAL, EtcdError, RequestTooManyRequests
+from etcdkit.base.isolation import report_failure
+from etcdkit.pb import rpc_pb2
+from etcdkit.state.auth import AuthStore
+from etcdkit.state.request.auth_info import AuthInfo
+from etcdkit.transport.grpc.call import Call, StreamHandler
+
+Handler = Callable[[Call], Any]
+
+UNOBSERVED: Final = (b"/etcdserverpb.Watch/", b"/etcdserverpb.Lease/LeaseKeepAlive", b"/grpc.health.")
+# The requests of `etcdctl endpoint health` and `endpoint status`, and renewals; None stands for any message.
+EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
+    "KV/Range": tuple(
+        rpc_pb2.RangeRequest(key=b"health", serializable=each).SerializeToString() for each in (False, True)
+    ),
+    "Maintenance/Alarm": (b"",),
+    "Maintenance/Status": None,
+    "Lease/LeaseKeepAlive": None,
+}
+# A larger response is not parsed for the audit log: that would hold up the member.
+PARSED_BYTES_MAX: Final = 4 << 20
+
+_parse_header: Final = rpc_pb2.ResponseHeader.FromString
+
+
+class TrafficInterceptor:
+    """Wraps the handlers of the methods."""
+
+    def __init__(self, traffic: Traffic, auth: AuthStore, authenticator: Authenticator) -> None:
+        self.traffic = traffic
+        self._auth = auth
+        self._authenticator = authenticator
+
+    def wrap(self, path: bytes, is_stream: bool, handler: Handler) -> Handler:
+        if path.startswith(UNOBSERVED):
+            return handler
+        method = ObservedMethod(self, path, handler)
+        return method.open_stream if is_stream else method.handle
+
+    def find_username(self, call: Call) -> bytes:
+        found = self._authenticator.find(call) if self._auth.is_enabled else None
+        return b"" if found is None else found.username
+
+
+class ObservedMethod:
+    """One method with its handler. Performance-critical."""
+
+    def __init__(self, interceptor: TrafficInterceptor, path: bytes, handler: Handler) -> None:
+        self._interceptor = interceptor
+        self._sampler = interceptor.traffic.sampler
+        self._sees_all = interceptor.traffic.sees_all
+        self._facts = MethodFacts(path)
+        self._handler = handler
+
+    def handle(self, call: Call) -> None:
+        weight = self._sampler.take_weight()
+        if not weight and not self._sees_all:
+            self._handler(call)
+            return
+        observed = ObservedCall(self._interceptor, self._facts, call, weight)
+        if observed.maybe_admit(call.message):
+            self._run(observed)
+        else:
+            observed.refuse_later()
+
+    def open_stream(self, call: Call) -> StreamHandler:
+        observed = ObservedCall(self._interceptor, self._facts, call, self._sampler.take_weight())
+        return ObservedStream(observed, self._run(observed))
+
+    def _run(self, observed: ObservedCall) -> Any:
+        try:
+            return self._handler(observed)
+        except EtcdError as error:
+            observed.note_end(error.code, error.text)
+            raise
+        except Exception:
+            observed.note_end(INTERNAL, "")
+            raise
+
+
+class ObservedCall(Visit):
+    """A call whose answer is noted. Implements `Call`."""
+
+    def __init__(self, interceptor: TrafficInterceptor, facts: MethodFacts, call: Call, weight: int) -> None:
+        super().__init__(facts.name, weight)
+        self.user: object = None
+        self.message = b""
+        self.peer = call.peer
+        self._interceptor = interceptor
+        self._traffic = interceptor.traffic
+        self._facts = facts
+        self._call = call
+        self._answer: bytes | list[bytes] = b""
+        self._outer = ""  # the method of the lock or election that makes this call
+        self._is_identified = False
+        self._is_noted = False
+        # Most ranges get no audit line. They are so cheap that finding their sender would count.
+        if not facts.is_range or weight or self._traffic.limits is not None:
+            self._identify()
+
+    def _identify(self) -> None:
+        call = self._call
+        self._is_identified = True
+        if not self._facts.is_login:  # a token that is sent with a login may be one that has expired
+            self.username = self._interceptor.find_username(call)
+        if not isinstance(call, LocalCall):
+            self.certificate = call.peer_common_name() or b""
+            return
+        origin = call.origin
+        if isinstance(origin, ObservedCall):
+            self.api, self.certificate, self._outer, self.weight = origin.api, origin.certificate, origin.method, 0
+        elif isinstance(origin, HttpOrigin):
+            self.api, self.certificate = "gateway", (origin.common_name or "").encode()
+        else:
+            self.api = "dashboard"
+
+    def maybe_admit(self, message: bytes) -> bool:
+        """Count the request, and return whether it is within its client's limits."""
+        self.message = message
+        traffic, facts, is_admitted = self._traffic, self._facts, True
+        if traffic.limits is not None and not self._outer:
+            exempt = EXEMPT.get(facts.name, ())
+            is_admitted = traffic.maybe_admit(self, len(message), exempt is None or message in exempt)
+        if self.weight:
+            request = facts.request.parse(message)
+            key, is_write = facts.key_of(request), facts.is_write(request)
+            traffic.count(self, "", key, len(message), is_write=is_write, is_refused=not is_admitted)
+        if traffic.audit is not None and not facts.is_always_answered:
+            request = facts.request.parse(message)
+            if facts.is_write(request):
+                traffic.audit.unfinished[self] = facts.request.show(request)
+        return is_admitted
+
+    def refuse_later(self) -> None:
+        limits, call, error = self._traffic.limits, self._call, RequestTooManyRequests
+        assert limits is not None
+        self.note_end(error.code, error.text)
+        limits.hold(len(self.message), call.deadline, partial(call.fail, error.code, error.text))
+
+    def note_end(self, code: int, text: str) -> None:
+        """Write the audit line, once. Call it before the answer is sent."""
+        audit = self._traffic.audit
+        if audit is None or self._is_noted:
+            return
+        self._is_noted = True
+        result = find_result(code, text) if code else DONE
+        if audit.wants(result, self._facts.kind != READ):
+            try:
+                self._write_lines(audit, result, show_error(code, text) if code else "")
+            except Exception as error:
+                report_failure("an audit line", error)
+
+    def _write_lines(self, audit: AuditLog, result: str, error: str) -> None:
+        facts, answer, user = self._facts, self._answer, self.user
+        if not facts.is_always_answered:
+            audit.unfinished.pop(self, None)
+        request = facts.request.parse(self.message)
+        if not audit.wants(result, facts.is_write(request)):
+            return
+        if not self._is_identified:
+            self._identify()
+        if isinstance(user, AuthInfo) and user.username:  # also if its token came before the entry that made it
+            self.username = user.username
+        response = None
+        if result == DONE and _size_of(answer) <= PARSED_BYTES_MAX:
+            response = facts.response.parse(answer)
+        fields = facts.request.show(request) + facts.response.show(response) + (error or _show_revision(answer))
+        if self._outer:
+            fields += f',"for":"{self._outer}"'
+        is_answered = not self._call.closed
+        if facts.is_txn and request is not None:
+            for ops in show_ops(request, response, has_failed=result != DONE and result != UNCERTAIN):
+                audit.write(self, fields + ops, result, is_answered)
+        else:
+            audit.write(self, fields, result, is_answered)
+
+    # -- Call: the answers
+
+    def respond(self, message: bytes | list[bytes]) -> None:
+        self._answer = message
+        self._count(message)
+        self.note_end(0, "")
+        self._call.respond(message)
+
+    def write(self, message: bytes | list[bytes]) -> bool:
+        if self._facts.name == "Maintenance/Snapshot":
+            self.allowance = None  # a backup must not lock its client out for as long as all its bytes would take
+        elif self._facts.kind != READ:
+            self._answer = message
+        self._count(message)
+        return self._call.write(message)
+
+    def _count(self, message: bytes | list[bytes]) -> None:
+        if self.rows is not None or self.allowance is not None:
+            self._traffic.count_answer(self, _size_of(message))
+
+    def fail(self, code: int, text: str) -> None:
+        self.note_end(code, text)
+        self._call.fail(code, text)
+
+    def finish(self, code: int = 0, text: str = "") -> None:
+        self.note_end(code, text)
+        self._call.finish(code, text)
+
+    # -- Call: the rest is passed on
+
+    @property
+    def path(self) -> bytes:
+        return self._call.path
+
+    @property
+    def connection(self) -> object:
+        return self._call.connection
+
+    @property
+    def is_crowded(self) -> bool:
+        return self._call.is_crowded
+
+    @property
+    def deadline(self) -> float | None:
+        return self._call.deadline
+
+    @property
+    def closed(self) -> bool:
+        return self._call.closed
+
+    def has_room(self, size: int) -> bool:
+        return self._call.has_room(size)
+
+    def metadata(self, name: bytes) -> bytes | None:
+        return self._call.metadata(name)
+
+    def peer_common_name(self) -> bytes | None:
+        return self._call.peer_common_name()
+
+    def defer(self) -> bool:
+        return self._call.defer()
+
+    def start(self) -> None:
+        self._call.start()
+
+    def pause_reading(self) -> None:
+        self._call.pause_reading()
+
+    def resume_reading(self) -> None:
+        self._call.resume_reading()
+
+
+class ObservedStream:
+    """The StreamHandler of a call with one request. The real one gets nothing of a request that is refused."""
+
+    def __init__(self, call: ObservedCall, handler: StreamHandler) -> None:
+        self._call = call
+        self._handler = handler
+        self._has_request = False
+        self._is_refused = False
+
+    def on_message(self, message: bytes, /) -> None:
+        if self._has_request:
+            return
+        self._has_request = True
+        if self._call.maybe_admit(message):
+            self._handler.on_message(message)
+        else:
+            self._is_refused = True
+            self._call.refuse_later()
+
+    def on_end(self) -> None:
+        if not self._is_refused:
+            self._handler.on_end()
+
+    def on_close(self, error: int, /) -> None:
+        if self._has_request:
+            self._call.note_end(CANCELED, "")
+        self._handler.on_close(error)
+
+    def on_drain(self) -> None:
+        self._handler.on_drain()
+
+
+def _size_of(message: bytes | list[bytes]) -> int:
+    return len(message) if isinstance(message, bytes) else sum([len(piece) for piece in message])
+
+
+def _show_revision(answer: bytes | list[bytes]) -> str:
+    """Return the revision of a response. Its header is the first field, and its length takes one byte."""
+    first = answer if isinstance(answer, bytes) else answer[0]
+    revision: int = _parse_header(first[2 : 2 + first[1]]).revision if first else 0
+    return f',"revision":{revision}' if revision else ""

@@ -1,0 +1,52 @@
+"""Takes each watch and each lease renewal to `Traffic`, at the check of its permission.
+
+Their streams are not wrapped, so events cost nothing here, and are not counted.
+"""
+
+from __future__ import annotations
+
+from etcdkit.api.traffic.v3 import ObservedCall, TrafficInterceptor
+from etcdkit.api.traffic.v3_fields import MethodFacts
+from etcdkit.api.v3.interceptors.stream_permission import StreamPermission, show_reason
+from etcdkit.base.errors import EtcdError, RequestTooManyRequests
+from etcdkit.client.rpc.method import LEASE_KEEP_ALIVE_PATH, WATCH_PATH
+from etcdkit.pb import rpc_pb2
+from etcdkit.transport.grpc.call import Call
+
+
+class ObservedPermission:
+    """Implements `api.v3.watch.WatchPermission` and `api.v3.lease_keepalive.RenewPermission`."""
+
+    def __init__(self, interceptor: TrafficInterceptor, permission: StreamPermission) -> None:
+        self._interceptor = interceptor
+        self._traffic = interceptor.traffic
+        self._permission = permission
+        self._watch = MethodFacts(WATCH_PATH)
+        self._renewal = MethodFacts(LEASE_KEEP_ALIVE_PATH)
+
+    def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
+        observed = ObservedCall(self._interceptor, self._watch, call, self._traffic.sampler.take_weight())
+        try:
+            if not observed.maybe_admit(rpc_pb2.WatchCreateRequest(key=key, range_end=range_end).SerializeToString()):
+                raise RequestTooManyRequests
+            self._permission.check_range(call, key, range_end)
+        except EtcdError as error:
+            observed.note_end(error.code, error.text)
+            return show_reason(error)
+        observed.note_end(0, "")
+        return None
+
+    def check_renew(self, call: Call, lease_id: int) -> None:
+        weight = self._traffic.sampler.take_weight()
+        if not weight and self._traffic.audit is None:
+            self._permission.check_renew(call, lease_id)
+            return
+        observed = ObservedCall(self._interceptor, self._renewal, call, weight)
+        is_admitted = observed.maybe_admit(rpc_pb2.LeaseKeepAliveRequest(ID=lease_id).SerializeToString())
+        assert is_admitted, "renewals are exempt"
+        try:
+            self._permission.check_renew(call, lease_id)
+        except EtcdError as error:
+            observed.note_end(error.code, error.text)
+            raise
+        observed.note_end(0, "")

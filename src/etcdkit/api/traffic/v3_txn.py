@@ -1,0 +1,94 @@
+"""The operations of a transaction, for the audit log and for `top`. Of a compare only the key is shown."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from etcdkit.api.traffic.audit import lease_field, text_field
+from etcdkit.base.errors import EtcdError
+from etcdkit.pb.rpc_pb2 import TxnRequest, TxnResponse
+from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, NOTHING, PUT, TXN, Op, TxnPlan, read_nested, read_request
+
+# A transaction with more operations than fit into so many characters continues in further lines.
+OPS_CHARACTERS_MAX: Final = 16_384
+# Of a transaction that has failed, only so many are looked at: it may have failed because it has far too many.
+FAILED_OPS_MAX: Final = 512
+# Beside the kinds of `txn_plan`.
+COMPARE: Final = -1
+
+
+def may_write(request: TxnRequest) -> bool:
+    """Return whether it goes through the log, as one with a nested transaction does, too."""
+    for branch in (request.success, request.failure):
+        if len(branch) > FAILED_OPS_MAX or not all([op.HasField("request_range") for op in branch]):
+            return True
+    return False
+
+
+def first_key(request: TxnRequest) -> bytes:
+    if request.compare:
+        return request.compare[0].key
+    for op in request.success[:1] or request.failure[:1]:
+        return op.request_put.key or op.request_range.key or op.request_delete_range.key
+    return b""
+
+
+def show_ops(request: TxnRequest, response: TxnResponse | None, *, has_failed: bool) -> list[str]:
+    """Return the field `ops`, once for each line: the operations that ran; without a response, all and the compares."""
+    lines: list[list[str]] = [[]]
+    size = 0
+    for text in _list_ops(request, response, has_failed):
+        if size > OPS_CHARACTERS_MAX:
+            lines.append([])
+            size = 0
+        lines[-1].append(text)
+        size += len(text)
+    if len(lines) == 1:
+        return [f',"ops":[{",".join(lines[0])}]']
+    return [f',"part":{at + 1},"parts":{len(lines)},"ops":[{",".join(ops)}]' for at, ops in enumerate(lines)]
+
+
+def _list_ops(request: TxnRequest, response: TxnResponse | None, has_failed: bool) -> list[str]:
+    if has_failed:
+        for items in (request.compare, request.success, request.failure):
+            del items[FAILED_OPS_MAX + 1 :]
+    texts: list[str] = []
+    seen = 0
+    try:
+        pending = _level(read_request(request), response)
+        while pending:
+            if has_failed and seen == FAILED_OPS_MAX:
+                return [*texts, '{"op":"more"}']
+            seen += 1
+            op, done = pending.pop()
+            if op.kind == TXN:
+                pending += _level(read_nested(op.request), None if done is None else TxnResponse.FromString(done))
+            elif op.kind != NOTHING:
+                texts.append(_show(op, done))
+    except EtcdError:
+        pass  # the rest is no transaction, and the call has failed for that reason
+    return texts
+
+
+def _level(plan: TxnPlan, response: TxnResponse | None) -> list[tuple[Op, Any]]:
+    """Return the operations of one level, the last one first; each with its nested response or its deleted keys."""
+    found: list[tuple[Op, Any]]
+    if response is None:
+        found = [(op, None) for op in [*[Op(COMPARE, each) for each in plan.compares], *plan.success, *plan.failure]]
+    else:
+        found = [
+            (op, done.response_txn if op.kind == TXN else done.response_delete_range.deleted)
+            for op, done in zip(plan.success if response.succeeded else plan.failure, response.responses, strict=True)
+        ]
+    found.reverse()
+    return found
+
+
+def _show(op: Op, deleted: int | None) -> str:
+    key = text_field("key", op.request.key)
+    if op.kind == PUT:
+        return f'{{"op":"put"{key}{lease_field(op.request.lease)}}}'
+    keys = key + text_field("range_end", op.request.range_end)
+    if op.kind != DELETE_RANGE:
+        return f'{{"op":"{"compare" if op.kind == COMPARE else "range"}"{keys}}}'
+    return f'{{"op":"delete"{keys}}}' if deleted is None else f'{{"op":"delete"{keys},"deleted":{deleted}}}'

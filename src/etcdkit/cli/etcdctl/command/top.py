@@ -1,0 +1,94 @@
+"""etcdctl top: the busiest clients and prefixes of the last minute. Each member tells its own."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Sequence
+from typing import Final
+
+from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
+from etcdkit.base.go_text import human_bytes
+from etcdkit.base.key_text import key_text
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.etcdctl.command.member import chosen_endpoints
+from etcdkit.cli.etcdctl.session import Session
+from etcdkit.client.rpc.traffic import NO_TOP_TEXT, TRAFFIC_TOP
+from etcdkit.pb.traffic_pb2 import TopRequest, TopResponse, TopRow
+
+FORMATS: Final = ("simple", "table", "json")
+RANGES: Final = {"depth": 4, "limit": 100}
+NUMBERS: Final = ("requests", "writes", "refused", "bytes_received", "bytes_sent")
+HEADINGS: Final = ("REQUESTS/S", "WRITES/S", "REFUSED/S", "RECEIVED/S", "SENT/S")
+
+
+def run(session: Session) -> None:
+    request = _read_request(session)
+    found: list[tuple[str, TopResponse]] = []
+    endpoints = chosen_endpoints(session)
+    for endpoint in endpoints:
+        client = session.new_client([endpoint])
+        try:
+            found.append((endpoint, client.call(TRAFFIC_TOP, request)))
+        except EtcdError as error:
+            reason = NO_TOP_TEXT if error.code == UNIMPLEMENTED else str(error)
+            session.print_error(f"Failed to get the load of endpoint {endpoint} ({reason})\n")
+        finally:
+            client.close()
+    if session.format == "json":
+        text = json.dumps([_as_json(*each) for each in found], separators=(",", ":")) + "\n"
+    else:
+        text = "\n".join(_as_text(*each) for each in found)
+    sys.stdout.buffer.write(text.encode("utf-8", "surrogateescape"))
+    if len(found) < len(endpoints):
+        raise Exit(ERROR)
+
+
+def _read_request(session: Session) -> TopRequest:
+    flags = session.flags
+    session.settle()
+    if session.words:
+        raise Exit(BAD_ARGS, "top command accepts no arguments")
+    if session.format not in FORMATS:
+        raise Exit(BAD_FEATURE, f"top prints only the formats {', '.join(FORMATS)}")
+    for name, most in RANGES.items():
+        if not 1 <= flags.integer(name) <= most:
+            raise Exit(BAD_ARGS, f"--{name} must be between 1 and {most}")
+    order = flags.string("sort-by").lower()
+    if order not in ("requests", "bytes"):
+        raise Exit(BAD_ARGS, "--sort-by must be requests or bytes")
+    return TopRequest(depth=flags.integer("depth"), limit=flags.integer("limit"), by_bytes=order == "bytes")
+
+
+def _as_json(endpoint: str, top: TopResponse) -> dict[str, object]:
+    def numbers(row: TopRow) -> dict[str, int]:
+        return {name: getattr(row, name) for name in NUMBERS}
+
+    return {
+        "endpoint": endpoint,
+        "seconds": round(top.seconds, 3),
+        "is_sampled": top.is_sampled,
+        "total": numbers(top.total),
+        "clients": [{"address": row.address, "user": key_text(row.user), **numbers(row)} for row in top.clients],
+        "prefixes": [{"prefix": key_text(row.prefix), **numbers(row)} for row in top.prefixes],
+        "other_clients": numbers(top.other_clients),
+        "other_prefixes": numbers(top.other_prefixes),
+    }
+
+
+def _as_text(endpoint: str, top: TopResponse) -> str:
+    clients = [(f"{row.address} {key_text(row.user)}".rstrip(), row) for row in top.clients]
+    prefixes = [(key_text(row.prefix), row) for row in top.prefixes]
+    lines = [f"{endpoint}: {'about ' * top.is_sampled}{top.total.requests} requests in the last {top.seconds:.0f} s"]
+    for title, rows, other in (("CLIENT", clients, top.other_clients), ("PREFIX", prefixes, top.other_prefixes)):
+        lines += ["", _line(HEADINGS, title)]
+        for name, row in rows + [("(other)", other)] * bool(other.requests):
+            rates = [f"{count / top.seconds:.1f}" for count in (row.requests, row.writes, row.refused)]
+            sizes = [human_bytes(round(size / top.seconds)) for size in (row.bytes_received, row.bytes_sent)]
+            lines.append(_line(rates + sizes, name))
+    return "\n".join(lines) + "\n"
+
+
+def _line(cells: Sequence[str], name: str) -> str:
+    """The name comes last: it may be long."""
+    return "".join(f"{cell:>10}  " for cell in cells) + name

@@ -1,0 +1,52 @@
+"""Builds a member's `Traffic` from its settings."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcdkit.api.traffic.audit import AuditLog
+from etcdkit.api.traffic.audit_file import AuditFile
+from etcdkit.api.traffic.limits import ClientLimits
+from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.base.log_rotation import LogRotation
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
+from etcdkit.server.metrics.source import MetricsSource
+from etcdkit.server.server import Server
+
+
+def build_traffic(server: Server, config: Config) -> Traffic:
+    loop, limits, audit = server.environment.loop, None, None
+    if config.client_limit_requests or config.client_limit_bytes:
+        limits = ClientLimits(
+            loop,
+            requests_per_second=config.client_limit_requests,
+            bytes_per_second=config.client_limit_bytes,
+            is_by_user=config.client_limit_by == "user",
+            exempt=config.client_limit_exempt,
+        )
+    if config.audit_log:
+        rotation = LogRotation(
+            max_size_megabytes=config.audit_log_max_megabytes, max_backups=config.audit_log_max_backups
+        )
+        audit = AuditLog(
+            AuditFile(Path(config.audit_log), rotation, server.log), loop, has_reads=config.audit_log_reads
+        )
+    return Traffic(loop.time, limits, audit)
+
+
+def open_audit_log(traffic: Traffic, config: Config) -> None:
+    """Raise StartError: a member that shall be audited does not serve without its log."""
+    if traffic.audit is not None:
+        try:
+            traffic.audit.file.open()
+        except OSError as error:
+            raise StartError(f"cannot open --audit-log {config.audit_log}: {error.strerror or error}") from None
+
+
+def refresh_traffic(source: MetricsSource, traffic: Traffic) -> None:
+    if traffic.audit is not None:
+        file = traffic.audit.file
+        source.audit_lines_dropped_total = {("slow",): file.overflowed_lines, ("error",): file.failed_lines}
+    if traffic.limits is not None:
+        source.client_requests_limited_total = {(name,): n for name, n in traffic.limits.refused_totals.items()}

@@ -1,0 +1,324 @@
+"""The lines of the audit log, from a real member and through each of its APIs."""
+
+import asyncio
+import json
+import re
+import socket
+
+import pytest
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import method
+from etcdkit.embed.settings.errors import StartError
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import v3election_pb2, v3lock_pb2
+from tests.unit.api.traffic.member import basic, running_member
+from tests.unit.event_loop import run, until
+
+LOCK = b"/v3lockpb.Lock/Lock"
+
+
+def audited(directory, scenario, **settings):
+    """Return the lines that a member writes during the scenario, without what all lines have."""
+    path = directory / "audit.log"
+
+    async def play():
+        async with running_member(directory, audit_log=str(path), **settings) as member:
+            await scenario(member)
+
+    run(play())
+    assert b"SECRET" not in path.read_bytes() and b"U0VDUkVU" not in path.read_bytes()
+    lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
+    for line in lines:
+        assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line.pop("time"))
+        host, _, port = line.pop("address").rpartition(":")
+        assert port.isdigit()
+        if host != "127.0.0.1":
+            line["host"] = host
+        if line["api"] == "grpc":
+            del line["api"]
+    return lines
+
+
+def brief(lines, *names):
+    return [tuple(line.get(name) for name in names) for line in lines]
+
+
+def put(key):
+    return rpc.RequestOp(request_put=rpc.PutRequest(key=key, value=b"SECRET"))
+
+
+def test_writes_have_a_line_and_reads_have_none(tmp_path):
+    async def scenario(member):
+        await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=255, TTL=60))
+        await member.call(method.KV_PUT, rpc.PutRequest(key=b"a", value=b"SECRET", lease=255))
+        await member.call(method.KV_RANGE, rpc.RangeRequest(key=b"a"))
+        await member.call(method.KV_TXN, rpc.TxnRequest(success=[rpc.RequestOp(request_range={"key": b"a"})]))
+        await member.error(b"/etcdserverpb.Maintenance/Alarm", rpc.AlarmRequest())
+        await member.call(method.KV_DELETE_RANGE, rpc.DeleteRangeRequest(key=b"a", range_end=b"b", prev_kv=True))
+        await member.error(method.LEASE_REVOKE, rpc.LeaseRevokeRequest(ID=7))
+        await member.call(method.KV_COMPACT, rpc.CompactionRequest(revision=2, physical=True))
+        await member.error(b"/etcdserverpb.Maintenance/Defragment", rpc.DefragmentRequest())
+        await member.error(b"/etcdserverpb.Maintenance/Snapshot", rpc.SnapshotRequest())
+        await member.error(method.CLUSTER_MEMBER_ADD, rpc.MemberAddRequest(peerURLs=["ftp://u:SECRET@127.0.0.1:1"]))
+        await member.gateway_put(b"g", source="127.0.0.5")
+
+    lines = audited(tmp_path, scenario)
+
+    lease, done = "00000000000000ff", {"result": "ok"}
+    assert lines[:5] == [
+        {"method": "Lease/LeaseGrant", **done, "ttl": 60, "lease": lease, "revision": 1},
+        {"method": "KV/Put", **done, "key": "a", "lease": lease, "revision": 2},
+        {"method": "KV/DeleteRange", **done, "key": "a", "range_end": "b", "deleted": 1, "revision": 3},
+        {
+            "method": "Lease/LeaseRevoke",
+            "result": "failed",
+            "lease": "0000000000000007",
+            "error": "etcdserver: requested lease not found",
+        },
+        {"method": "KV/Compact", **done, "compact_revision": 2, "revision": 3},
+    ]
+    assert brief(lines[5:8], "method", "peer_urls") == [
+        ("Maintenance/Defragment", None),
+        ("Maintenance/Snapshot", None),
+        ("Cluster/MemberAdd", "ftp://127.0.0.1:1"),
+    ]
+    assert lines[8:] == [{"host": "127.0.0.5", "api": "gateway", "method": "KV/Put", **done, "key": "g", "revision": 4}]
+
+
+def test_reads_on_request_and_a_restart_appends(tmp_path):
+    async def scenario(member):
+        await member.call(method.KV_RANGE, rpc.RangeRequest(key=b"a", range_end=b"\0"))
+        for _ in range(2):  # the second answer could come from the cache
+            await member.http("GET", "/v2/keys/")
+
+    audited(tmp_path, lambda member: member.put(b"a"))
+    lines = audited(tmp_path, scenario, audit_log_reads=True)
+
+    assert brief(lines, "method", "key", "range_end") == [
+        ("KV/Put", "a", None),
+        ("KV/Range", "a", "\\x00"),
+        *[("GET", "/", None)] * 2,
+    ]
+    assert (tmp_path / "audit.log").stat().st_mode & 0o777 == 0o600
+
+
+def test_a_transaction_shows_what_ran(tmp_path):
+    false = [rpc.Compare(key=b"c", target=rpc.Compare.VALUE, value=b"SECRET")]
+    delete = rpc.RequestOp(request_delete_range={"key": b"a"})
+    inner = rpc.RequestOp(
+        request_txn=rpc.TxnRequest(compare=false, success=[put(b"no")], failure=[delete]).SerializeToString()
+    )
+    keys = [b"%03d" % number + b"\xff" * 900 for number in range(100)]
+
+    async def scenario(member):
+        await member.put(b"a")
+        await member.call(method.KV_TXN, rpc.TxnRequest(success=[put(b"b"), inner], failure=[put(b"no")]))
+        await member.error(method.KV_TXN, rpc.TxnRequest(compare=false, success=[put(b"d"), put(b"d")]))
+        await member.error(method.KV_TXN, rpc.TxnRequest(success=[delete] * 50_000))
+        deep = rpc.TxnRequest(success=[put(b"deep")])
+        for levels in range(1, 2001):
+            deep = rpc.TxnRequest(success=[{"request_txn": deep.SerializeToString()}])
+            if levels in (100, 2000):
+                await member.error(method.KV_TXN, deep)
+        await member.error(method.KV_TXN, rpc.TxnRequest(success=[put(b"e"), {}, {"request_txn": b"\xff"}]))
+        await member.call(method.KV_TXN, rpc.TxnRequest(success=map(put, keys)))
+
+    _, nested, refused, huge, deep, too_deep, invalid, *parts = audited(tmp_path, scenario)
+
+    assert nested["ops"] == [{"op": "put", "key": "b"}, {"op": "delete", "key": "a", "deleted": 1}]
+    assert (nested["succeeded"], nested["revision"]) == (True, 3)
+    assert (refused["result"], brief(refused["ops"], "op")) == ("failed", [("compare",), ("put",), ("put",)])
+    assert (len(huge["ops"]), huge["ops"][-1]) == (513, {"op": "more"})
+    assert brief([deep, too_deep, invalid], "result", "ops") == [
+        ("ok", [{"op": "put", "key": "deep"}]),
+        ("failed", [{"op": "more"}]),
+        ("failed", [{"op": "put", "key": "e"}]),
+    ]
+    assert brief(parts, "part", "parts", "revision") == [(at + 1, len(parts), 5) for at in range(len(parts))]
+    assert [op["key"][:3] for part in parts for op in part["ops"]] == [key[:3].decode() for key in keys]
+    assert max(map(len, (tmp_path / "audit.log").read_bytes().splitlines())) < 32_768
+
+
+def test_keys_stay_text(tmp_path):
+    shown = {
+        b'"}\n{"user":"root': '"}\\x0a{"user":"root',
+        b"\xff\\xff\x1b": "\\xff\\\\xff\\x1b",
+        "schlüssel\u2028".encode(): "schlüssel\\xe2\\x80\\xa8",
+        b"k" * 100_000: "k" * 1024 + "\\...",
+    }
+
+    async def scenario(member):
+        for key in shown:
+            await member.put(key)
+        twice = rpc.PutRequest(key=b"decoy").SerializeToString() + rpc.PutRequest(key=b"real").SerializeToString()
+        await member.channel.unary(method.KV_PUT.path, twice)
+        with pytest.raises(EtcdError):
+            await member.channel.unary(method.KV_PUT.path, b"\x0a\x7fSECRET")
+
+    lines = audited(tmp_path, scenario)
+
+    assert [line.get("key") for line in lines] == [*shown.values(), "real", None]
+    assert brief(lines[-1:], "result", "error") == [("failed", "Internal")]
+
+
+def test_users_logins_and_denials(tmp_path):
+    tokens = []
+
+    async def scenario(member):
+        tokens.extend(await member.enable_auth())
+        alice = tokens[1]
+        await member.error(method.AUTH_AUTHENTICATE, rpc.AuthenticateRequest(name=b"root", password=b"SECRET"))
+        await member.put(b"a/1", token=alice)
+        await member.call(method.KV_RANGE, rpc.RangeRequest(key=b"a/1"), alice)
+        await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"b"), alice)
+        await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"b"), b"SECRET.1")
+        await member.error(b"/etcdserverpb.Maintenance/Snapshot", rpc.SnapshotRequest(), alice)
+        await member.error(method.RANGE_STREAM_PATH, rpc.RangeRequest(key=b"c"), alice)
+        await member.error(method.LEASE_KEEP_ALIVE_PATH, rpc.LeaseKeepAliveRequest(ID=1))
+        await member.gateway_put(b"d", fields=f"Authorization: {alice.decode()}\r\n")
+        reader, writer = await member.send("POST", "/v3/watch", b'{"create_request":{"key":"ZQ=="}}')
+        await reader.readuntil(b"user name is empty")
+        writer.close()
+
+    lines = audited(tmp_path, scenario)
+
+    assert not any(token in (tmp_path / "audit.log").read_bytes() for token in tokens)
+    assert brief(lines[1:2], "role", "permission", "key", "range_end") == [("of-a", "READWRITE", "a/", "a0")]
+    assert brief(lines[4:6], "method", "name", "role") == [
+        ("Auth/UserAdd", "alice", None),
+        ("Auth/UserGrantRole", "alice", "of-a"),
+    ]
+    assert brief(lines[7:10], "name", "user", "result") == [
+        ("root", None, "ok"),
+        ("alice", None, "ok"),
+        ("root", None, "denied"),
+    ]
+    assert brief(lines[10:], "method", "user", "key", "result") == [
+        ("KV/Put", "alice", "a/1", "ok"),
+        ("KV/Range", "alice", "b", "denied"),
+        ("KV/Range", None, "b", "denied"),
+        ("Maintenance/Snapshot", "alice", None, "denied"),
+        ("KV/RangeStream", "alice", "c", "denied"),
+        ("Lease/LeaseKeepAlive", None, None, "denied"),
+        ("KV/Put", "alice", "d", "denied"),
+        ("Watch/Watch", None, "e", "denied"),
+    ]
+
+
+def test_locks_and_elections_with_the_writes_that_they_make(tmp_path):
+    async def scenario(member):
+        for lease in (1, 2):
+            await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=lease, TTL=600))
+        await member.raw(
+            b"/v3electionpb.Election/Campaign", v3election_pb2.CampaignRequest(name=b"l", lease=1, value=b"SECRET")
+        )
+        waiting = asyncio.ensure_future(member.raw(LOCK, v3lock_pb2.LockRequest(name=b"l", lease=2)))
+        await until(lambda: member.etcd.server.store.current_revision == 3)
+        waiting.cancel()
+        await until(lambda: member.etcd.server.store.current_revision == 4)
+
+    lines = audited(tmp_path, scenario)[2:]
+
+    assert brief(lines, "method", "for", "result", "answered") == [
+        ("KV/Txn", "Election/Campaign", "ok", None),
+        ("Election/Campaign", None, "ok", None),
+        ("KV/Txn", "Lock/Lock", "ok", None),
+        ("Lock/Lock", None, "unknown", False),
+        (lines[-1]["method"], "Lock/Lock", "ok", lines[-1].get("answered")),
+    ]
+    assert (lines[1]["key"], lines[-1]["revision"]) == ("l/1", 4)
+
+
+def test_v2(tmp_path):
+    async def scenario(member):
+        await member.http("PUT", "/v2/keys/d/a", b"value=SECRET", source="127.0.0.5")
+        await member.http("PUT", "/v2/keys/d/a?prevValue=SECRET2&value=SECRET3")
+        await member.http("GET", "/v2/keys/d/a")
+        await member.http("POST", "/v2/keys/%ff", b"value=SECRET")
+        await member.http("DELETE", "/v2/keys/d?recursive=true")
+        root = await member.enable_v2_auth()
+        await member.http("PUT", "/v2/keys/b", b"value=SECRET", root)
+        await member.http("GET", "/v2/keys/b", b"", basic(b"root:SECRET"))
+        await member.http("GET", "/v2/auth/users", b"", basic(b"SECRET"))
+
+    lines = audited(tmp_path, scenario)
+
+    assert {line["api"] for line in lines} == {"v2"}
+    assert brief(lines, "method", "key", "path", "result", "user", "name") == [
+        ("PUT", "/d/a", None, "ok", None, None),
+        ("PUT", "/d/a", None, "failed", None, None),
+        ("POST", "/\\xff", None, "ok", None, None),
+        ("DELETE", "/d", None, "ok", None, None),
+        ("PUT", None, "/v2/auth/users/root", "ok", None, None),
+        ("PUT", None, "/v2/auth/enable", "ok", None, None),
+        ("PUT", "/b", None, "ok", "root", None),
+        ("GET", "/b", None, "denied", None, "root"),
+        ("GET", None, "/v2/auth/users", "denied", None, None),
+    ]
+    assert (lines[0]["host"], lines[1]["error"], lines[3]["recursive"]) == ("127.0.0.5", "Compare failed", True)
+    assert lines[2]["created"].endswith(f"/{lines[2]['revision']:020}")
+    assert json.loads(lines[4]["record"])["user"] == "root"
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_write_whose_client_has_gone(tmp_path, is_stopped):
+    """The hash of a password is what the test can hold up."""
+
+    async def scenario(member):
+        passwords, may_go_on = member.etcd.server.passwords, asyncio.Event()
+        real_hash, waiting = passwords.hash, []
+
+        async def held_hash(password):
+            waiting.append(password)
+            await may_go_on.wait()
+            return await real_hash(password)
+
+        passwords.hash = held_hash
+        _, v2 = await member.send("PUT", "/v2/auth/users/v", b'{"user":"v","password":"SECRET"}')
+        await until(lambda: len(waiting) == 1)
+        _, gateway = await member.send("POST", "/v3/auth/user/add", b'{"name":"g","password":"SECRET"}')
+        await until(lambda: len(waiting) == 2)
+        call = asyncio.ensure_future(member.raw(method.USER_ADD.path, rpc.AuthUserAddRequest(name=b"u")))
+        await until(lambda: len(waiting) == 3)
+        call.cancel(), v2.transport.abort(), gateway.transport.abort()
+        http = member.etcd._services._web.clients
+        await until(lambda: not http.connection_count())
+        await member.top()  # it follows the cancellation on the same connection
+        if not is_stopped:
+            may_go_on.set()
+            await until(lambda: not member.traffic.audit.unfinished)
+
+    lines = audited(tmp_path, scenario)
+
+    assert sorted(line.get("api", "grpc") for line in lines) == ["gateway", "grpc", "v2"]
+    assert set(brief(lines, "result", "answered")) == {("unknown" if is_stopped else "ok", False)}
+
+
+def test_a_put_that_times_out_without_a_quorum(tmp_path):
+    async def scenario(member):
+        # The only member of two that runs: the other one's port is bound by the test, and nothing listens there.
+        with socket.socket() as absent:
+            absent.bind(("127.0.0.1", 0))
+            url = f"http://127.0.0.1:{absent.getsockname()[1]}"
+            await member.call(method.CLUSTER_MEMBER_ADD, rpc.MemberAddRequest(peerURLs=[url]))
+            service = member.etcd.server.service
+            call = asyncio.ensure_future(member.error(method.KV_PUT, rpc.PutRequest(key=b"a")))
+            await until(lambda: service.proposals_pending)
+            for later in (0, 100):
+                service.expire(asyncio.get_running_loop().time() + later)
+            assert await call
+
+    added, timed_out = audited(tmp_path, scenario, strict_reconfig_check=False)
+
+    assert added["result"] == "ok" and int(added["member"], 16)
+    assert brief([timed_out], "key", "result", "revision") == [("a", "unknown", None)]
+
+
+def test_a_member_does_not_start_without_its_audit_log(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path, audit_log=str(tmp_path)):
+            pass
+
+    with pytest.raises(StartError, match="cannot open --audit-log .*: Is a directory"):
+        run(scenario())

@@ -1,0 +1,149 @@
+"""Limits for one client. The clock stands still, or the limits are so low that no machine is too slow."""
+
+import asyncio
+
+from etcdkit.api.traffic.limits import CALL_BYTES, CLIENTS_MAX, HELD_BYTES_MAX, HOLD_SECONDS_MIN, ClientLimits
+from etcdkit.api.traffic.visit import Visit
+from etcdkit.client.rpc import method
+from etcdkit.pb import health_pb2, v3lock_pb2
+from etcdkit.pb import rpc_pb2 as rpc
+from tests.unit.api.traffic.member import running_member
+from tests.unit.api.traffic.test_audit import LOCK, audited, brief
+from tests.unit.event_loop import run
+
+TOO_MANY = "etcdserver: too many requests"
+
+
+class StillLoop:
+    def __init__(self):
+        self.now = 1000.0
+        self.timers = []
+
+    def time(self):
+        return self.now
+
+    def call_later(self, seconds, callback, *arguments):
+        self.timers.append((seconds, lambda: callback(*arguments)))
+
+
+def make_limits(requests=0, size=0, is_by_user=True, exempt=()):
+    loop = StillLoop()
+    return loop, ClientLimits(
+        loop, requests_per_second=requests, bytes_per_second=size, is_by_user=is_by_user, exempt=exempt
+    )
+
+
+def visit(peer="10.0.0.1:1", user=b"", certificate=b""):
+    made = Visit("KV/Put", 0)
+    made.peer, made.username, made.certificate = peer, user, certificate
+    return made
+
+
+def admitted(limits, *client, size=1):
+    return sum(limits.maybe_admit(visit(*client), size) for _ in range(100))
+
+
+def test_a_second_at_once_and_then_the_rate():
+    loop, limits = make_limits(requests=10)
+    assert admitted(limits) == 10
+    loop.now += 0.5
+    assert admitted(limits) == 5
+    loop.now += 3600
+    assert admitted(limits) == 10
+    assert limits.refused_totals == {"requests": 275, "bytes": 0}
+
+
+def test_a_request_larger_than_the_limit_passes_and_is_paid_for():
+    loop, limits = make_limits(size=1000)
+    assert admitted(limits, size=5000) == 1
+    loop.now += 3.9
+    assert admitted(limits, size=5000) == 0
+    loop.now += 0.2
+    assert admitted(limits, size=5000) == 1
+
+
+def test_who_is_one_client():
+    _, limits = make_limits(requests=1, exempt=["root", "10.0.0.9"])
+    assert [admitted(limits, peer) for peer in ("[::1]:1", "::1:2", "10.0.0.1:1", "::ffff:10.0.0.1:2")] == [1, 0, 1, 0]
+    assert [admitted(limits, peer, b"alice") for peer in ("10.0.0.1:1", "10.0.0.2:1")] == [1, 0]
+    assert admitted(limits, "10.0.0.1:1", b"", b"certified") == admitted(limits, "10.0.0.3:1", b"10.0.0.1") == 1
+    assert admitted(limits, "10.0.0.1:1", b"root") == admitted(limits, "10.0.0.9:1", b"alice") == 100
+    _, limits = make_limits(requests=1, is_by_user=False)
+    assert [admitted(limits, "10.0.0.1:1", user) for user in (b"alice", b"bob")] == [1, 0]
+
+
+def test_many_clients_take_bounded_memory_and_do_not_free_the_flooder():
+    _, limits = make_limits(requests=10)
+    admitted(limits)
+    for number in range(3 * CLIENTS_MAX):
+        assert limits.maybe_admit(visit(f"[::{number:x}]:1"), 1)
+    assert len(limits._allowances) <= CLIENTS_MAX
+    assert admitted(limits) == 0
+
+
+def test_refusals_are_held_back_within_deadlines_and_a_bound_of_memory():
+    (loop, limits), refused = make_limits(requests=1), []
+    limits.hold(0, loop.now + 0.01, lambda: refused.append("hurried"))
+    limits.hold(HELD_BYTES_MAX - 2 * CALL_BYTES, None, lambda: refused.append("large"))
+    limits.hold(0, None, lambda: refused.append("no room"))
+    assert refused == ["no room"]
+    assert loop.timers[0][0] < 0.01 and loop.timers[1][0] >= HOLD_SECONDS_MIN
+    for _, release in loop.timers:
+        release()
+    limits.hold(0, None, lambda: refused.append("room again"))
+    assert refused == ["no room", "hurried", "large"]
+
+
+def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):
+    async def scenario(member):
+        await member.http("PUT", "/v2/keys/t", b"value=1&ttl=600", source="127.0.0.6")
+        await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=1, TTL=600))
+        await member.put(b"a", b"x" * 100_000)
+        server = member.etcd.server
+        revision, v2_index = server.store.current_revision, server.state.v2store.current_index
+
+        put, read, lock, gateway, v2, page = await asyncio.gather(
+            member.error(method.KV_PUT, rpc.PutRequest(key=b"b")),
+            member.error(method.KV_RANGE, rpc.RangeRequest(key=b"a")),
+            member.error(LOCK, v3lock_pb2.LockRequest(name=b"l", lease=1)),
+            member.gateway_put(b"b"),
+            member.http("PUT", "/v2/keys/b", b"value=1"),
+            member.http("GET", "/v2/members"),
+        )
+        reader, writer = await member.send("POST", "/v3/watch", b'{"create_request":{"key":"ZQ=="}}')
+        await reader.readuntil(TOO_MANY.encode())
+        writer.close()
+
+        assert put == read == lock == TOO_MANY
+        assert all(status >= 429 and TOO_MANY.encode() in body for status, body in (gateway, v2, page))
+        assert (server.store.current_revision, server.state.v2store.current_index) == (revision, v2_index)
+        reader, writer = await member.send("POST", "/v3/lease/keepalive", b'{"ID":1}')
+        await reader.readuntil(b'"TTL":"600"')
+        writer.close()
+        assert not await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"health"))
+        assert not await member.error(b"/etcdserverpb.Maintenance/Alarm", rpc.AlarmRequest())
+        assert not await member.error(b"/etcdserverpb.Maintenance/Status", rpc.StatusRequest())
+        assert not await member.error(b"/grpc.health.v1.Health/Check", health_pb2.HealthCheckRequest())
+        assert (await member.http("GET", "/health"))[0] == 200
+        assert (await member.http("PUT", "/v2/keys/t", b"refresh=true&ttl=600"))[0] == 200
+        assert (await member.gateway_put(b"b", source="127.0.0.5"))[0] == 200
+        assert b'limited_total{limit="bytes"} 7' in (await member.http("GET", "/metrics"))[1]
+
+    lines = audited(tmp_path, scenario, client_limit_bytes=100)
+
+    assert brief(lines, "result").count(("limited",)) == 7
+
+
+def test_answers_count_users_are_apart_and_a_lock_is_one_request(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path, client_limit_bytes=1000, client_limit_exempt=("root",)) as member:
+            root, alice = await member.enable_auth()
+            await member.put(b"a/large", b"x" * 1_000_000, root)
+            await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=1, TTL=600), root)
+            assert not await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"a/large"), alice)
+            assert await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"a/none"), alice) == TOO_MANY
+            assert not await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"a/large"), root)
+            member.traffic.limits._allowances.clear()
+            assert not await member.error(LOCK, v3lock_pb2.LockRequest(name=b"a/" + b"l" * 50_000, lease=1), alice)
+
+    run(scenario())
