@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Fills dist/: the sources, and one wheel for each version of Python that is at hand. `make wheels` calls it.
 #
-#   tools/build_wheels.sh                             python3.11, python3.12 and python3.13, as far as they are on the PATH
+#   tools/build_wheels.sh                             python3.11 to python3.14, as far as they are on the PATH
 #   PYTHONS="/opt/3.12/bin/python3 python3.13" ...    these interpreters instead
 #   DIST=/tmp/wheels ...                              that folder instead
 #   ETCDKIT_PURE=1 ...                                nothing is compiled by mypyc: quicker to build, slower to run
@@ -14,7 +14,7 @@ cd "$(dirname "$0")/.."
 dist=${DIST:-dist}
 pythons=${PYTHONS:-}
 if [ -z "$pythons" ]; then
-  for name in python3.11 python3.12 python3.13; do
+  for name in python3.11 python3.12 python3.13 python3.14; do
     # Asked to run, since pyenv has a script of that name for versions that are not chosen.
     "$name" -c 'import venv, ensurepip' 2>/dev/null && pythons="$pythons $name"
   done

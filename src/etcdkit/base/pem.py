@@ -15,7 +15,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
-from typing import Final
+from typing import IO, Final
 
 from etcdkit.base.text_encoding import detect_encoding
 
@@ -84,11 +84,20 @@ def as_file(content: bytes, *, fallback: str) -> Iterator[str]:
     """
     with ExitStack() as stack:
         try:
-            file = stack.enter_context(open(os.memfd_create("pem"), "wb"))
+            file = stack.enter_context(_open_in_memory())
             file.write(content)
             file.flush()
             path = f"/proc/self/fd/{file.fileno()}"
             os.stat(path)
-        except (AttributeError, OSError):
+        except OSError:
             path = fallback
         yield path
+
+
+def _open_in_memory() -> IO[bytes]:
+    if hasattr(os, "memfd_create"):
+        return open(os.memfd_create("pem"), "wb")
+    # A Python that was built for an old C library lacks it, as conda-forge's does.
+    import tempfile
+
+    return tempfile.TemporaryFile(dir="/dev/shm")

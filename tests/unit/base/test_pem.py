@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import ssl
+import tempfile
 import textwrap
 from pathlib import Path
 
@@ -66,7 +67,11 @@ def test_a_file_in_memory_or_else_the_original(monkeypatch: pytest.MonkeyPatch) 
         assert Path(path).read_bytes() == STRICT
     assert not os.path.exists(path)
 
-    monkeypatch.delattr(os, "memfd_create")
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    with as_file(STRICT, fallback="original") as path:
+        assert Path(path).read_bytes() == STRICT
+
+    monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: open(f"{dir}/missing/file", "wb"))  # noqa: SIM115
     with as_file(STRICT, fallback="original") as path:
         assert path == "original"
 

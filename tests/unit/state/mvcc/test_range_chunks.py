@@ -181,4 +181,5 @@ def test_while_its_reader_waits_nothing_of_a_chunk_is_kept(tmp_path: Path) -> No
         steps = chunk_steps(store, RangeRequest(key=b"a", range_end=b"b"))
         chunk = next(steps)
 
-        assert chunk is not None and sys.getrefcount(chunk) == 2  # ours, and the question's
+        unshared = object()
+        assert chunk is not None and sys.getrefcount(chunk) == sys.getrefcount(unshared)
