@@ -82,3 +82,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its descriptors open."}
+      - alert: EtcdkitCertificateExpires
+        expr: "etcdkit_certificate_expiry_timestamp_seconds - time() < 30 * 86400"
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "A certificate in {{ $labels.path }} of {{ $labels.instance }} has less than 30 days left."}

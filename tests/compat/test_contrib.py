@@ -22,10 +22,10 @@ from tests.reference_cluster import start_reference_cluster
 
 RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
 DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"
-NAME: Final = re.compile(r"\b(?:etcd|grpc|process|os)_[a-z_]+\b(?!=)")
+NAME: Final = re.compile(r"\b(?:etcd|etcdkit|grpc|process|os)_[a-z_]+\b(?!=)")
 LABELS: Final = re.compile(r"\{[^}]*\}|\((?:job|instance|grpc_|le|To|op)[^)]*\)")
 # Families whose children need what does not happen here, for their names are checked against the table.
-NEEDS_PEERS: Final = "etcd_network_"
+NEEDS_PEERS_OR_TLS: Final = ("etcd_network_", "etcdkit_certificate_")
 
 
 def rule_expressions() -> list[str]:
@@ -64,7 +64,7 @@ def test_a_member_shows_the_metrics_that_are_named(tmp_path: Path) -> None:
     named = metrics_named([*rule_expressions(), *panel_expressions()])
 
     absent = {name for name in named if family_of(name) not in kinds}
-    assert {name for name in absent if not name.startswith(NEEDS_PEERS)} == set()
+    assert {name for name in absent if not name.startswith(NEEDS_PEERS_OR_TLS)} == set()
 
 
 def test_prometheus_takes_the_rules() -> None:

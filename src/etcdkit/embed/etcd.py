@@ -27,6 +27,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.auto_join.tickets import TicketFile, give_up_ticket
+from etcdkit.embed.certificate_log import log_expiries
 from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.embed.discovery.identity import decide_identity
 from etcdkit.embed.first_election import shorten_first_election
@@ -109,6 +110,7 @@ class Etcd:
         self._listeners.connect(services.muxes)
         self._watch_over_callbacks(server.raft_loop)
         await server.start(services.listener)
+        server.tasks.start(log_expiries(tls.find_expiries, log))
         await self._listeners.listen_to_peers()
         log_serving(log, config, local_member_id=format_id(server.member_id))
         if config.initial_election_tick_advance:

@@ -34,6 +34,7 @@ def refresh(source: MetricsSource, server: Server) -> None:
     _refresh_v2_store(source, server)
     _refresh_disk(source, server)
     _refresh_network(source, server.peers.network.metrics(), format_id(server.member_id))
+    source.certificate_expiry_timestamp_seconds = _children(source.find_certificate_expiries())
 
 
 def _refresh_server(source: MetricsSource, server: Server) -> None:

@@ -71,6 +71,7 @@ class Services:
         )
         # The metrics of gRPC have the same labels as etcd's.
         server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != TOP_PATH}
+        server.metrics.find_certificate_expiries = tls.find_expiries
         if config.metrics == EXTENSIVE:
             _time_calls(server)
         if config.has_pprof:

@@ -13,6 +13,7 @@ import dataclasses
 import functools
 import ipaddress
 import logging
+import os
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -85,6 +86,12 @@ class MemberTls:
     def client_of_members(self) -> TlsClient:
         """Return the client of a v2 proxy for client ports. Its certificate is the one it serves, or the peers'."""
         return TlsClient(self.peers if self._clients.settings.is_empty else self._clients, loop=self._loop)
+
+    def find_expiries(self) -> dict[str, int]:
+        """Return when the certificates in use expire, in Unix seconds by path."""
+        expiries = self._clients.find_expiries() | self.peers.find_expiries()
+        # The label of a metric must be UTF-8, and a path need not be.
+        return {os.fsencode(path).decode(errors="replace"): expiry for path, expiry in expiries.items()}
 
     # -- log messages
 

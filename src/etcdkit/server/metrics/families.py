@@ -1,7 +1,7 @@
 """Table of all etcd_* metric families of an etcd 3.5 member: name, kind, help, attribute of MetricsSource, labels.
 
 Names, kinds and labels are exactly etcd's, because dashboards and alerts use them, even if they break Prometheus' rules
-(gauges and histograms called `_total`). One family is ours, and its name says so. NOT_HERE lists families that are missing on purpose, and those that are shown
+(gauges and histograms called `_total`). The names of our own families say so. NOT_HERE lists families that are missing on purpose, and those that are shown
 without useful values.
 """
 
@@ -45,6 +45,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_audit_lines_dropped_total", "counter", "Lines that the audit log lacks because its disk was `slow` or gave an `error`; with `--audit-log`.", "audit_lines_dropped_total", ("reason",)),
     Family("etcdkit_client_requests_limited_total", "counter", "Requests refused because a client was above its limit of `requests` or `bytes`; with `--client-limit-*`.", "client_requests_limited_total", ("limit",)),
     Family("etcdkit_pause_duration_seconds", "histogram", "Pieces of work that all requests had to wait for, of 20 ms and more.", "pause_duration_seconds", ("work",)),
+    Family("etcdkit_certificate_expiry_timestamp_seconds", "gauge", "When the first certificate of a file in use expires, in Unix seconds.", "certificate_expiry_timestamp_seconds", ("path",)),
     # mvcc
     Family("etcd_mvcc_put_total", "counter", "Puts applied by this member.", "put_total"),
     Family("etcd_mvcc_delete_total", "counter", "Deletes applied by this member.", "delete_total"),

@@ -182,6 +182,8 @@ class MetricsSource:
     store_watchers: int = 0
 
     # Network
+    find_certificate_expiries: Callable[[], Mapping[str, int]] = dict
+    certificate_expiry_timestamp_seconds: Counts = field(default_factory=dict)  # path
     active_peers: Counts = field(default_factory=dict)  # Local, Remote
     disconnected_peers_total: Counts = field(default_factory=dict)  # Local, Remote
     peer_sent_bytes_total: Counts = field(default_factory=dict)  # To
