@@ -31,6 +31,7 @@ ELSEWHERE = {
     "etcdctl downgrade enable": "new in etcd 3.6, compared by `make newer`",
     "etcdctl downgrade cancel": "new in etcd 3.6, compared by `make newer`",
     "etcdctl dashboard": "etcd has none",
+    "etcdctl doctor": "etcd has none",
     "etcdctl make-mirror": "test_mirror_real.py",
     "etcdctl options": "new in etcd 3.7: test_outputs_of_versions_real.py",
     "etcdctl snapshot restore": "compared together with `etcdutl`",

@@ -12,7 +12,7 @@ from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, STRINGS, Comma
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
 from etcdkit.cli.etcdctl.table_auth import AUTH, ROLE, USER
-from etcdkit.cli.etcdctl.table_clusters import CHECK, MAKE_MIRROR
+from etcdkit.cli.etcdctl.table_clusters import CHECK, DOCTOR, MAKE_MIRROR
 from etcdkit.cli.etcdctl.table_maintenance import CLUSTER_FLAG, DEFRAG, SNAPSHOT
 
 HELP_FLAG_SHORTHAND: Final = "h"
@@ -303,6 +303,7 @@ ROOT: Final = Command(
         completion_command("etcdctl"),
         DOWNGRADE,
         Command("options", "", "Lists the flags that every command takes", module="options"),
+        DOCTOR,
         Command(
             "dashboard",
             "[options]",

@@ -1,10 +1,10 @@
-"""The table of the commands that copy or measure whole clusters: see `table`."""
+"""The table of the commands that copy, measure or examine whole clusters: see `table`."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.cli.common.flags import BOOL, INT, STRING, UINT, CommandFlag
+from etcdkit.cli.common.flags import BOOL, INT, STRING, STRINGS, UINT, CommandFlag
 from etcdkit.cli.common.tree import Command
 
 MAKE_MIRROR: Final = Command(
@@ -65,4 +65,14 @@ CHECK: Final = Command(
             function="run_datascale",
         ),
     ),
+)
+
+DOCTOR: Final = Command(
+    "doctor",
+    "[options]",
+    "Finds problems of a cluster, and names the commands that mend them",
+    details="""It asks all members, and changes nothing. The exit code is 0 without a finding, 1 with warnings, and 2 if
+a finding is critical or the cluster cannot be examined.""",
+    flags=(CommandFlag("skip", STRINGS, "", "checks whose findings you accept, such as authentication,quorum"),),
+    module="doctor",
 )

@@ -17,7 +17,7 @@ from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.load import Load, LoadResult
 from etcdkit.cli.etcdctl.measuring import measure, run_loop
-from etcdkit.cli.etcdctl.resident_memory import MemoryUnknown, read_resident_bytes
+from etcdkit.cli.etcdctl.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.cli.etcdctl.schedule import Count, Pace
 from etcdkit.cli.etcdctl.session import Session
 
@@ -146,7 +146,7 @@ def _check_no_keys(session: Session, prefix: str, command: str) -> None:
 def _resident_bytes(session: Session, moment: str) -> float:
     try:
         return read_resident_bytes(session.endpoints[0], session.ssl_context(), seconds=CLEANUP_SECONDS)
-    except MemoryUnknown as error:
+    except NoMetrics as error:
         print(f"{error}\nFAIL: Could not read process_resident_memory_bytes {moment} the put operations.")
         raise Exit(ERROR) from None
 

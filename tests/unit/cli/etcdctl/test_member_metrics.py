@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.etcdctl.resident_memory import MemoryUnknown, read_resident_bytes
+from etcdkit.cli.etcdctl.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.client.tls import default_context
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
@@ -61,11 +61,11 @@ def test_with_tls_the_context_of_the_grpc_clients_serves(tmp_path: Path) -> None
 def test_a_server_may_not_tell_it() -> None:
     with (
         member_with(b"up 1\n") as endpoint,
-        pytest.raises(MemoryUnknown, match="^could not find: process_resident_memory_bytes$"),
+        pytest.raises(NoMetrics, match="^could not find: process_resident_memory_bytes$"),
     ):
         read_resident_bytes(endpoint, None, seconds=PATIENCE_SECONDS)
 
 
 def test_there_may_be_no_server() -> None:
-    with pytest.raises(MemoryUnknown, match="^fetch error: dial tcp 127.0.0.1:1: connect: connection refused$"):
+    with pytest.raises(NoMetrics, match="^fetch error: dial tcp 127.0.0.1:1: connect: connection refused$"):
         read_resident_bytes("127.0.0.1:1", None, seconds=PATIENCE_SECONDS)
