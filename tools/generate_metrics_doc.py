@@ -20,7 +20,8 @@ Made by `tools/generate_metrics_doc.py` from `src/etcdkit/server/metrics/familie
 
 `/metrics` of the client port, and of `--listen-metrics-urls`, shows the names of etcd 3.5 with its kinds and labels, so
 that dashboards and alerts made for etcd work unchanged; some of our own making are in `contrib/`. A family with labels
-appears once it has something to show. `grpc_server_handling_seconds` needs `--metrics=extensive`.
+appears once it has something to show. `grpc_server_handling_seconds` needs `--metrics=extensive`. Families marked
+"From 3.6 on" or "From 3.7 on" need a member that [behaves as](compatibility.md#versions) that version.
 """
 
 ABSENT: Final = """

@@ -49,6 +49,8 @@ class Behavior(NamedTuple):
     token_index_lag: int = 0  # a simple token names the index of its entry minus this; Go's members compare it
     hashes_all_compactions: bool = False  # else only with CompactHashCheck; HashKV at their revisions returns these
     has_gateway_v2: bool = False  # grpc-gateway v2: another form of errors, more forms of base64
+    has_feature_metrics: bool = False  # also those of known peers, of the time of ranges, of the network's bytes
+    has_request_metrics: bool = False  # the time of requests, and of sending watch events
 
     # Output of etcdctl and etcdutl
     prints_storage_details: bool = False  # in `endpoint status`, `endpoint hashkv`, `snapshot save` and `status`
@@ -99,6 +101,7 @@ V3_6: Final = V3_5._replace(
     token_index_lag=1,
     hashes_all_compactions=True,
     has_gateway_v2=True,
+    has_feature_metrics=True,
     # Output of etcdctl and etcdutl
     prints_storage_details=True,
     prints_zero_revision=False,
@@ -119,6 +122,7 @@ V3_7: Final = V3_6._replace(
     # Flags and their defaults
     # What clients see
     is_auth_status_public=True,
+    has_request_metrics=True,
     # Output of etcdctl and etcdutl
     has_hex_member_json=True,
     alarm_line_end="",

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Final
 
 from etcdkit.base.ids import format_id
-from etcdkit.server.metrics.histogram import Histogram
+from etcdkit.server.metrics.histogram import observe_child
 from etcdkit.server.metrics.source import (
     PEER_ROUND_TRIP_BUCKETS,
     PEER_SNAPSHOT_BUCKETS,
@@ -35,6 +36,9 @@ def refresh(source: MetricsSource, server: Server) -> None:
     _refresh_disk(source, server)
     _refresh_network(source, server.peers.network.metrics(), format_id(server.member_id))
     source.certificate_expiry_timestamp_seconds = _children(source.find_certificate_expiries())
+    if server.settings.behavior.has_feature_metrics:
+        _refresh_known_peers(source, server)
+        _refresh_network_bytes(source)
 
 
 def _refresh_server(source: MetricsSource, server: Server) -> None:
@@ -135,13 +139,25 @@ def _refresh_network(source: MetricsSource, counters: PeerCounters, local: str) 
     source.snap_db_save_total_duration_seconds.observe_many(seconds for _, seconds in received)
 
 
+def _refresh_known_peers(source: MetricsSource, server: Server) -> None:
+    membership, local = server.membership, format_id(server.member_id)
+    source.known_peers = {(local, format_id(member.id)): 1 for member in membership.get_members()}
+    source.known_peers |= {(local, format_id(member_id)): 0 for member_id in membership.get_removed_ids()}
+
+
+def _refresh_network_bytes(source: MetricsSource) -> None:
+    """Read the same counters of the kernel as Go's client. Some sandboxes do not have them."""
+    with suppress(OSError, ValueError, KeyError), open("/proc/self/net/netstat") as file:
+        names, values = (line.split() for line in file if line.startswith("IpExt:"))
+        counters = dict(zip(names, values, strict=True))
+        source.network_receive_bytes_total = int(counters["InOctets"])
+        source.network_transmit_bytes_total = int(counters["OutOctets"])
+
+
 def _by_peer(counts: Mapping[int, int]) -> Counts:
     return {(format_id(peer),): count for peer, count in counts.items()}
 
 
 def _observe(histograms: Histograms, bounds: tuple[float, ...], observations: list[Observation]) -> None:
     for peer, seconds in observations:
-        labels = (format_id(peer),)
-        if labels not in histograms:
-            histograms[labels] = Histogram(bounds)
-        histograms[labels].observe(seconds)
+        observe_child(histograms, (format_id(peer),), bounds, seconds)

@@ -14,8 +14,11 @@ from etcdkit.base.log import log_info
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.feature_gates import stage_of
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import open_audit_log
+from etcdkit.server.metrics.histogram import Histogram
+from etcdkit.server.metrics.source import REQUEST_BUCKETS
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES, GrpcServer, ServerLimits
@@ -57,13 +60,14 @@ class Services:
             *self._peer_muxes(tls),
             *(self._mux(http2=None, http1=metrics, tls=tls.metrics_server(u)) for u in config.listen_metrics_urls),
         ]
+        behavior = config.behavior
         self.listener = ApiListener(
             deliver=api.dispatcher.deliver,
             is_wanted=api.dispatcher.is_wanted,
             is_deferred=api.dispatcher.is_deferred,
             cork=grpc.endpoint.cork,
             flush=grpc.endpoint.flush,
-            write_events=api.watch.flush,
+            write_events=_time_events(server, api.watch.flush) if behavior.has_request_metrics else api.watch.flush,
             tick=api.tick,
             on_leaderless=api.cut_leaderless,
             on_status_change=self._on_status_change,
@@ -72,6 +76,10 @@ class Services:
         # The metrics of gRPC have the same labels as etcd's.
         server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != TOP_PATH}
         server.metrics.find_certificate_expiries = tls.find_expiries
+        if behavior.has_feature_metrics:
+            server.metrics.feature_enabled = {
+                (name, stage_of(name)): int(is_on) for name, is_on in config.gates.items()
+            }
         if config.metrics == EXTENSIVE:
             _time_calls(server)
         if config.has_pprof:
@@ -190,6 +198,27 @@ def _time_calls(server: Server) -> None:
     from etcdkit.server.metrics.registry import time_methods
 
     time_methods(server.metrics)
+
+
+def _time_events(server: Server, write_events: Callable[[], None]) -> Callable[[], None]:
+    """Return `write_events`, measured in the turns that have events for watchers."""
+    metrics, watches, stopwatch = server.metrics, server.watches, server.environment.stopwatch
+    whole = metrics.watch_send_duration_seconds = Histogram(REQUEST_BUCKETS)
+    per_event = metrics.watch_send_duration_per_event_seconds = Histogram(REQUEST_BUCKETS)
+    metrics.watch_send_not_measured = Histogram(REQUEST_BUCKETS)
+    counted = 0
+
+    def write_and_measure() -> None:
+        nonlocal counted
+        began = stopwatch()
+        write_events()
+        events, counted = watches.events_sent - counted, watches.events_sent
+        if events:
+            seconds = stopwatch() - began
+            whole.observe(seconds)
+            per_event.observe(seconds / events)
+
+    return write_and_measure
 
 
 def _limits(config: Config) -> ServerLimits:

@@ -55,6 +55,7 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
+from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.server.requests.responses import Responses
 from etcdkit.server.requests.service import Service
 from etcdkit.server.requests.slow_reads import SlowReads
@@ -222,7 +223,8 @@ class Server:
     def _build_requests(self, waiting: dict[int, int]) -> None:
         environment, settings = self.environment, self.settings
         self.quota = Quota(self.backend, settings.quota_backend_bytes)
-        self._responses = Responses(environment.loop)
+        times = RequestTimes(self.metrics.request_duration_seconds, environment.stopwatch)
+        self._responses = Responses(environment.loop, times if settings.behavior.has_request_metrics else None)
         self.reads = Reads(
             self._responses,
             loop=environment.loop,
@@ -233,6 +235,7 @@ class Server:
             permissions=self.state.applier.permissions,
             stopwatch=environment.stopwatch,
             slow_reads=SlowReads(self.apply_times, slow_seconds=settings.warning_apply_duration_seconds),
+            range_seconds=self.metrics.range_duration_seconds if settings.behavior.has_feature_metrics else None,
         )
         self.service = Service(
             self._responses,

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
+from etcdkit.api.gateway.origin import HttpOrigin
 from etcdkit.embed.metrics_refresh import refresh
-from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest
+from etcdkit.pb.rpc_pb2 import LeaseGrantRequest, PutRequest, RangeRequest
 from etcdkit.state.request import proposal as kinds
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import run
@@ -60,5 +63,21 @@ def test_promotions_are_counted_by_what_came_of_them(tmp_path: Path) -> None:
             assert server.metrics.learner_promote_successes == 2
             assert server.metrics.learner_promote_failures == {("etcdserver: member not found",): 3}
             assert server.metrics.heartbeat_send_failures_total == 4
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(("version", "expected"), [("auto", (0, 0, 0)), ("3.6", (1, 1, 0)), ("3.7", (1, 1, 1))])
+def test_newer_metrics_come_with_their_version(tmp_path, version, expected):
+    async def scenario():
+        async with running_server(tmp_path, behave_as=version) as (server, api):
+            await api.local.unary(
+                b"/etcdserverpb.KV/Range", RangeRequest(key=b"a").SerializeToString(), HttpOrigin([], "")
+            )
+            refresh(server.metrics, server)
+
+            metrics = server.metrics
+            requests = [labels for labels in metrics.request_duration_seconds if labels == ("Range", "true")]
+            assert (len(metrics.known_peers), len(metrics.range_duration_seconds), len(requests)) == expected
 
     run(scenario())

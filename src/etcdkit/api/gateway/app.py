@@ -112,7 +112,7 @@ class JsonGateway:
         except JsonError as error:
             raise EtcdError(str(error), INVALID_ARGUMENT) from None
         if rpc.gives_stream:
-            with self._methods.open(rpc.path, origin) as stream:
+            with await self._open(exchange, rpc, origin) as stream:
                 await stream.send(message)
                 stream.end()
                 await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
@@ -120,6 +120,17 @@ class JsonGateway:
         answer = await _race(_within(timeout, self._methods.unary(rpc.path, message, origin)), exchange.wait_gone())
         body = write_message(rpc.response, answer).encode()
         await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], body)
+
+    async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin) -> LocalStream:
+        """Start a streaming call. Raise EtcdError; or Gone after the refusal is sent, in v2's form for streams."""
+        try:
+            return self._methods.open(rpc.path, origin)
+        except EtcdError as error:
+            if not self._is_v2:
+                raise
+            await _end_with(exchange, error, is_started=False, is_v2=True)
+        await exchange.finish()
+        raise Gone
 
     async def _call_with_stream(
         self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None, reader: RequestReader
@@ -130,7 +141,7 @@ class JsonGateway:
             first = None
         except JsonError as error:
             raise EtcdError(str(error), UNKNOWN) from None
-        with self._methods.open(rpc.path, origin) as stream:
+        with await self._open(exchange, rpc, origin) as stream:
             if first is not None:
                 await self._send(stream, first)
             feeding = self._feed(exchange, rpc, stream, reader)

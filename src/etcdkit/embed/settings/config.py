@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.embed.settings.feature_gates import GATES, parse_gates
+from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, parse_gates
 from etcdkit.embed.settings.flag_table import LOG_ROTATION_DEFAULT
 from etcdkit.server.settings import NAME_DEFAULT, ServerSettings, usual
 
@@ -212,6 +212,13 @@ class Config(ServerSettings):
     @property
     def may_drop_v2_content(self) -> bool:
         return self.v2_deprecation == V2_SKIP_CHECK
+
+    @property
+    def gates(self) -> dict[str, bool]:
+        """Return whether each feature gate is on, be it by --feature-gates, by its flag or by default."""
+        named = parse_gates(self.feature_gates)
+        stages = {name: named.get(name, False) for name in STAGE_GATES}
+        return stages | {name: getattr(self, gate.field) for name, gate in GATES.items()}
 
     @property
     def data_path(self) -> Path:

@@ -51,6 +51,10 @@ GATES: Final[Mapping[str, Gate]] = {
 STAGE_GATES: Final = {"AllAlpha": ALPHA, "AllBeta": BETA}
 
 
+def stage_of(name: str) -> str:
+    return STAGE_GATES.get(name) or GATES[name].stage
+
+
 def parse_gates(*texts: str) -> dict[str, bool]:
     """Return the gates that the texts set; a later text overrides an earlier one. Raise ValueError with etcd's text."""
     gates: dict[str, bool] = {}

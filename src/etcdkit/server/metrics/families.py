@@ -1,4 +1,4 @@
-"""Table of all etcd_* metric families of an etcd 3.5 member: name, kind, help, attribute of MetricsSource, labels.
+"""Table of all etcd_* metric families of an etcd member: name, kind, help, attribute of MetricsSource, labels.
 
 Names, kinds and labels are exactly etcd's, because dashboards and alerts use them, even if they break Prometheus' rules
 (gauges and histograms called `_total`). The names of our own families say so. NOT_HERE lists families that are missing on purpose, and those that are shown
@@ -121,6 +121,18 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcd_network_snapshot_receive_failures", "counter", "Snapshots that could not be received.", "snapshot_receive_failures", ("From",)),
     Family("etcd_network_snapshot_receive_inflights_total", "gauge", "Snapshots being received.", "snapshot_receive_inflights_total", ("From",)),
     Family("etcd_network_snapshot_receive_total_duration_seconds", "histogram", "Time to receive a snapshot.", "snapshot_receive_total_duration_seconds", ("From",)),
+    # Behavior.has_feature_metrics
+    Family("etcd_server_feature_enabled", "gauge", "1 if the feature gate is on, else 0. From 3.6 on.", "feature_enabled", ("name", "stage")),
+    Family("etcd_server_range_duration_seconds", "histogram", "Time to read the keys of a Range. From 3.6 on.", "range_duration_seconds", ("success",)),
+    Family("etcd_network_known_peers", "gauge", "1 for a member, 0 for a removed one. From 3.6 on.", "known_peers", ("Local", "Remote")),
+    Family("process_network_receive_bytes_total", "counter", "Bytes received in the process' network namespace. From 3.6 on.", "network_receive_bytes_total"),
+    Family("process_network_transmit_bytes_total", "counter", "Bytes sent in the process' network namespace. From 3.6 on.", "network_transmit_bytes_total"),
+    # Behavior.has_request_metrics
+    Family("etcd_server_request_duration_seconds", "histogram", "Time from a request to its result. A write has success once it is applied. From 3.7 on.", "request_duration_seconds", ("type", "success")),
+    Family("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", "histogram", "Time to send the new events of a turn to all watchers. From 3.7 on.", "watch_send_duration_seconds"),
+    Family("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", "histogram", "That time, per event. From 3.7 on.", "watch_send_duration_per_event_seconds"),
+    Family("etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", "histogram", "Part of etcd's loop for a watch stream; there is none here. From 3.7 on.", "watch_send_not_measured"),
+    Family("etcd_debugging_server_watch_send_loop_progress_duration_seconds", "histogram", "Part of etcd's loop for a watch stream; there is none here. From 3.7 on.", "watch_send_not_measured"),
 )
 
 # Their attributes are those of HealthCounts.
@@ -179,6 +191,7 @@ NOT_HERE: Final[tuple[NotHere, ...]] = (
     NotHere("etcd_debugging_disk_backend_commit_{rebalance,spill,write}_duration_seconds", True, "parts of a commit of bbolt; LMDB has none of them: `etcd_disk_backend_commit_duration_seconds` is the whole"),
     NotHere("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", True, "index and database are compacted in the same slices: `..._db_compaction_pause_duration_milliseconds` is how long one takes"),
     NotHere("etcd_debugging_mvcc_pending_events_total", True, "events are not queued per watcher: who is slow reads them again; `etcd_debugging_mvcc_slow_watcher_total` counts these"),
+    NotHere("etcd_debugging_server_watch_send_loop_{control_stream,progress}_duration_seconds", True, "a watch stream has no loop of its own: these responses are written at once, together with events"),
     NotHere("etcd_grpc_proxy_*", True, "of the gRPC proxy; a member has none"),
     NotHere("etcd_mvcc_db_open_read_transactions", True, "no client keeps a read transaction of the store open"),
     NotHere("etcd_network_server_stream_failures_total", False, "here a stream fails only with its client, which etcd does not count either"),

@@ -39,3 +39,13 @@ class Histogram:
     @property
     def count(self) -> int:
         return sum(self.counts)
+
+
+def observe_child(
+    family: dict[tuple[str, ...], Histogram], labels: tuple[str, ...], bounds: tuple[float, ...], value: float
+) -> None:
+    """Add a value to the histogram with these labels; the first value creates it."""
+    histogram = family.get(labels)
+    if histogram is None:
+        histogram = family[labels] = Histogram(bounds)
+    histogram.observe(value)

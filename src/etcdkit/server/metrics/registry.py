@@ -99,6 +99,8 @@ class _MemberCollector(Collector):
 
 
 def _add_samples(metric: Metric, family: Family, value: object) -> None:
+    if value is None:
+        return
     if not family.labels:
         _add_child(metric, {}, value)
         return

@@ -7,7 +7,7 @@ There are two ways to update a value:
 
 Attributes have the names of the metrics without `etcd_` and the subsystem. Metrics with labels are dictionaries; the
 key is the tuple of label values, in the order of `etcdkit.server.metrics.families`. A family without children is not
-shown, as in etcd.
+shown, as in etcd. Neither is one whose value is None: the member's version does not have it.
 
 Only the event loop's thread may use it.
 """
@@ -22,6 +22,7 @@ from etcdkit.server.metrics.histogram import Histogram, exponential_buckets
 
 DISK_BUCKETS: Final = exponential_buckets(0.001, 2, 14)
 APPLY_BUCKETS: Final = exponential_buckets(0.0001, 2, 20)
+REQUEST_BUCKETS: Final = exponential_buckets(0.001, 2, 14)
 DEFRAG_BUCKETS: Final = exponential_buckets(0.1, 2, 13)
 SNAPSHOT_BUCKETS: Final = exponential_buckets(0.01, 2, 17)
 SNAP_DB_FSYNC_BUCKETS: Final = exponential_buckets(0.001, 2, 14)
@@ -116,6 +117,9 @@ class MetricsSource:
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
     audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason
     client_requests_limited_total: Counts = field(default_factory=dict)  # limit
+    feature_enabled: Counts = field(default_factory=dict)  # name, stage
+    range_duration_seconds: Histograms = field(default_factory=dict)  # success
+    request_duration_seconds: Histograms = field(default_factory=dict)  # type, success
     health: HealthCounts = field(default_factory=HealthCounts)
 
     # mvcc
@@ -144,6 +148,9 @@ class MetricsSource:
     slow_watcher_total: int = 0
     watcher_total: int = 0
     watch_stream_total: int = 0
+    watch_send_duration_seconds: Histogram | None = None
+    watch_send_duration_per_event_seconds: Histogram | None = None
+    watch_send_not_measured: Histogram | None = None  # stays empty
 
     # Leases
     lease_granted_total: int = 0
@@ -184,6 +191,9 @@ class MetricsSource:
     # Network
     find_certificate_expiries: Callable[[], Mapping[str, int]] = dict
     certificate_expiry_timestamp_seconds: Counts = field(default_factory=dict)  # path
+    network_receive_bytes_total: int | None = None
+    network_transmit_bytes_total: int | None = None
+    known_peers: Counts = field(default_factory=dict)  # Local, Remote
     active_peers: Counts = field(default_factory=dict)  # Local, Remote
     disconnected_peers_total: Counts = field(default_factory=dict)  # Local, Remote
     peer_sent_bytes_total: Counts = field(default_factory=dict)  # To

@@ -17,7 +17,10 @@ from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.metrics.histogram import observe_child
+from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
 from etcdkit.server.requests.read_index import Read, ReadQueue
+from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.responses import Responses
 from etcdkit.server.requests.sliced_reads import SlicedReads, Steps
 from etcdkit.server.requests.slow_reads import SlowReads
@@ -53,7 +56,9 @@ class Reads:
         permissions: Permissions,
         stopwatch: Callable[[], float],
         slow_reads: SlowReads,
+        range_seconds: Histograms | None = None,
     ) -> None:
+        self._range_seconds = range_seconds
         self._responses = responses
         self._loop = loop
         self._raft_loop = raft_loop
@@ -96,6 +101,9 @@ class Reads:
         return await future
 
     def _submit(self, read: Read, serializable: bool) -> None:
+        times = self._responses.times
+        if times is not None and read.kind != READ_INDEX:
+            times.begin(read.call_id, RANGE if read.kind == kinds.RANGE else READONLY_TXN)
         if self._responses.is_stopped:  # serializable ones too: after a failure, memory may be ahead of the disk
             self._responses.deliver([(read.call_id, Stopped())])
         elif serializable:
@@ -164,10 +172,13 @@ class Reads:
         for at, read in enumerate(reads):
             if self._responses.is_deferred(read.call_id):
                 continue
+            began = 0.0 if self._range_seconds is None else self._stopwatch()
             result = self._read(read)
             if result is None:
                 size += SLICE_BYTES  # at most this much was read before the read was found to be large
             else:
+                if self._range_seconds is not None:
+                    self._observe_range(read, result, self._stopwatch() - began)
                 results.append((read.call_id, result))
                 if not isinstance(result, EtcdError):
                     size += result.size
@@ -176,6 +187,11 @@ class Reads:
                 break
         self._responses.deliver(results)
         return results
+
+    def _observe_range(self, read: Read, result: Result, seconds: float) -> None:
+        if self._range_seconds is not None and read.kind == kinds.RANGE:
+            success = "false" if isinstance(result, EtcdError) else "true"
+            observe_child(self._range_seconds, (success,), APPLY_BUCKETS, seconds)
 
     def _serve_later(self, reads: list[Read]) -> None:
         if reads and not self._unserved:
@@ -223,6 +239,7 @@ class Reads:
         except Exception as error:
             result = _to_refusal(error)
         seconds = self._loop.time() - began
+        self._observe_range(read, result, seconds)
         if seconds > self._slow.slow_seconds:
             self._slow.tell_one(read, result, seconds)
         if isinstance(result, EtcdError):

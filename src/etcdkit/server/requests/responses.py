@@ -14,6 +14,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 
@@ -24,7 +25,9 @@ NO_CALL: Final = 0
 class Responses:
     """The callers of one member, for its proposals and its reads."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, times: RequestTimes | None = None) -> None:
+        """With `times`, requests are timed: who submits one tells it."""
+        self.times = times
         self._loop = loop
         self._own_waiters: dict[int, Callable[[Result], None]] = {}
         self._next_own_call_id = -1
@@ -34,7 +37,14 @@ class Responses:
     def connect(self, listener: ApiListener) -> None:
         """Set the API that gets the results."""
         self._deliver, self.cork = listener.deliver, listener.cork
-        self.is_wanted, self.is_deferred = listener.is_wanted, listener.is_deferred
+        self.is_wanted, self._is_deferred = listener.is_wanted, listener.is_deferred
+
+    def is_deferred(self, call_id: int) -> bool:
+        """Return whether the caller needs no result for this call id."""
+        is_deferred = self._is_deferred(call_id)
+        if is_deferred and self.times is not None:
+            self.times.forget(call_id)
+        return is_deferred
 
     def own_call_id(self, on_result: Callable[[Result], None]) -> int:
         call_id = self._next_own_call_id
@@ -47,6 +57,8 @@ class Responses:
         return self.own_call_id(partial(settle, future)), future
 
     def deliver(self, results: list[tuple[int, Result]]) -> None:
+        if self.times is not None:
+            self.times.end(results)
         if self._own_waiters:
             results = [result for result in results if result[0] > 0 or not self._resolve(*result)]
         if results:

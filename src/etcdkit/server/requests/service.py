@@ -29,6 +29,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.requests.apply_times import OPERATIONS
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.requests.responses import NO_CALL, Responses
@@ -137,6 +138,8 @@ class Service:
             raise RequestTooLarge
         if call_id != NO_CALL:
             self._waiting[request_id] = call_id
+            if self._responses.times is not None:
+                self._responses.times.begin(call_id, OPERATIONS.get(kind, "Unknown"))
         entry = Entry(0, 0, ENTRY_NORMAL, data, proposal)
         if as_leader:
             self._raft_loop.propose_as_leader(entry)

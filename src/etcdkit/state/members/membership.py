@@ -85,6 +85,9 @@ class ClusterMembership:
     def find_member(self, member_id: int) -> Member | None:
         return self._members.get(member_id)
 
+    def get_removed_ids(self) -> list[int]:
+        return sorted(self._removed)
+
     def is_removed(self, member_id: int) -> bool:
         return member_id in self._removed
 

@@ -53,6 +53,8 @@ def test_every_family_of_the_table_reads_an_attribute_that_is_there() -> None:
         value = getattr(source, family.attribute)
         if family.labels:
             assert value == {}
+        elif value is None:
+            assert "From 3." in family.help
         else:
             assert isinstance(value, Histogram) == (family.kind == "histogram"), family.name
 
