@@ -41,21 +41,26 @@ class Reply:
         return f"code={self.code} text={self.text!r}\n{self.message}"
 
 
-def send(channel: BlockingChannel, operation: Operation) -> Reply:
+def send(channel: BlockingChannel, operation: Operation, *, is_newer: bool = False) -> Reply:
     try:
         answer = channel.unary(operation.path, operation.message, timeout=PATIENCE_SECONDS)
     except EtcdError as error:
         return Reply(error.code, _comparable_text(error.text))
     message = _RESPONSES[operation.path.rsplit(b"/", 1)[1]].FromString(answer)
     _blur(operation, message)
+    if isinstance(message, pb.HashKVResponse) and not is_newer:
+        message.hash_revision = 0
     return Reply(0, "", message)
 
 
-def record(endpoint: str, operations: Iterable[Operation]) -> list[Reply]:
-    """Return the replies of the server at `endpoint` (host:port) to `operations`, in order."""
+def record(endpoint: str, operations: Iterable[Operation], *, is_newer: bool = False) -> list[Reply]:
+    """Return the replies of the server at `endpoint` (host:port) to `operations`, in order.
+
+    Without `is_newer`, fields that 3.5.1 does not have are taken out.
+    """
     channel = BlockingChannel(endpoint)
     try:
-        return [send(channel, operation) for operation in operations]
+        return [send(channel, operation, is_newer=is_newer) for operation in operations]
     finally:
         channel.close()
 
@@ -67,14 +72,12 @@ def _comparable_text(text: str) -> str:
 
 
 def _blur(operation: Operation, message: Any) -> None:
-    """Take out what may differ rightly: seconds that pass, the order of equals, fields newer than 3.5.1."""
+    """Take out what may differ rightly: seconds that pass, the order of equals."""
     if isinstance(message, pb.LeaseTimeToLiveResponse) and message.TTL > 0:
         message.TTL = 1
     if isinstance(message, pb.LeaseTimeToLiveResponse):
         message.keys.sort()
     if isinstance(message, pb.LeaseLeasesResponse):
         message.leases.sort(key=lambda lease: lease.ID)
-    if isinstance(message, pb.HashKVResponse):
-        message.hash_revision = 0
     if operation.sorts_unstably and isinstance(message, pb.RangeResponse):
         message.kvs.sort(key=lambda kv: kv.key)
