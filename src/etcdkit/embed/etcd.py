@@ -98,6 +98,8 @@ class Etcd:
         identity = await self._find_identity(tls)
         server = self._server = open_server(config, log, self._loop, identity, tls)
         give_up_ticket(TicketFile(config.member_path))
+        if server.settings.entries_per_snapshot != config.entries_per_snapshot:  # logged before `auto` was settled
+            log_info(log, "using the default of this version", snapshot_count=server.settings.entries_per_snapshot)
         config = self.config = replace(config, behave_as=server.settings.behave_as)
         log_info(
             log,

@@ -86,7 +86,7 @@ class Downgrades:
         target = parse_target(version)
         await self._proposer.wait_linearizable()
         if not self._membership.version:
-            raise ClusterVersionUnavailable
+            raise ClusterVersionUnavailable(code=self._membership.behavior.not_capable_code)
         current = parse_version(self._membership.version)
         if target != (current.major, current.minor - 1):
             raise InvalidDowngradeTargetVersion
