@@ -16,7 +16,7 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign backup-model round-trip rescue-model browser screenshots scenarios docs wheels wheel-test setup dev
+.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign backup-model round-trip rescue-model kubernetes browser screenshots scenarios docs wheels wheel-test setup dev
 
 help:                 ## print this list
 	@awk -F ' *## ' '/^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -106,6 +106,9 @@ round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 k
 
 rescue-model: dev     ## rescues of randomly damaged members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
+
+kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/kubernetes.md
+	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
 
 browser: dev          ## the dashboard in Chromium, each view and action, ours and the real etcd: 2 minutes
 	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)

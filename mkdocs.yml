@@ -72,6 +72,7 @@ nav:
       - cluster.md
       - discovery.md
       - systemd.md
+      - kubernetes.md
       - security.md
       - tls.md
       - authentication.md

@@ -35,6 +35,7 @@ NOT_RUN: Final = {
     'pip install "$(ls dist/': "needs the wheels of `make wheels`, which take minutes; `make wheel-test` installs them",
     "python3 -m venv /opt/etcdkit": "needs such a wheel, too",
     "podman build ": "needs a container engine; tests/clients/test_container.py carries out the steps of the image",
+    "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "systemctl daemon-reload": "needs systemd; tests/clients/test_service.py starts what the unit starts",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
     "$ etcdctl check perf": "loads a cluster for a minute; tests/compat/test_check_real.py interrupts it",
