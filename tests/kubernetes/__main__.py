@@ -65,7 +65,8 @@ def run_alone(options, etcd, folder):
     scenario = Scenario(plane)
     scenario.run(move_to=find_etcd(None) if options.move_from else None)
     plane.stop_all()
-    setting = {"etcd": options.go or "etcdkit", "cores": len(os.sched_getaffinity(0)), "rivals": options.rivals}
+    whose = f"{options.move_from} and etcdkit" if options.move_from else options.go or "etcdkit"
+    setting = {"etcd": whose, "cores": len(os.sched_getaffinity(0)), "rivals": options.rivals}
     return {"kubernetes": kubeadm.version, **setting, **scenario.figures}
 
 
