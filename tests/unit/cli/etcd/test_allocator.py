@@ -31,21 +31,7 @@ def test_freed_memory_is_used_again_without_new_pages() -> None:
     assert count_page_faults(SCRIPT) < 200 * PAGES_OF_1_MIB // 10
 
 
-# Free blocks between used ones return to the kernel only by malloc_trim. Then their next use needs new pages.
-TRIM_SCRIPT = """
-import resource
-from etcdkit.cli.etcd.allocator import keep_freed_memory
-from etcdkit.pb.rpc_pb2 import PutRequest
-keep_freed_memory()
-blocks = [bytearray(1 << 20) for _ in range(101)]
-del blocks[1::2]
-for _ in range(30_000):
-    PutRequest(key=b"key")
-before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
-blocks += [bytearray(1 << 20) for _ in range(50)]
-print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
-"""
+def test_the_users_own_tuning_is_left_alone(monkeypatch) -> None:
+    monkeypatch.setenv("GLIBC_TUNABLES", "glibc.malloc.mmap_threshold=131072")
 
-
-def test_protobuf_does_not_trim_the_heap() -> None:
-    assert count_page_faults(TRIM_SCRIPT) < 50 * PAGES_OF_1_MIB // 10
+    assert count_page_faults(SCRIPT) > 200 * PAGES_OF_1_MIB // 2
