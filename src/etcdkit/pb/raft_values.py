@@ -57,10 +57,12 @@ class Entry:
 
     def encode(self) -> bytes:
         """Return the entry as raftpb.Entry. `Data` is nullable: left out when empty, as Go leaves out nil."""
+        return self.encode_head() + self.data
+
+    def encode_head(self) -> bytes:
+        """Return the encoding up to the data, which stands last and may be too large to copy."""
         head = b"\x08%c\x10%b\x18%b" % (self.type, encode_varint(self.term), encode_varint(self.index))
-        if not self.data:
-            return head
-        return head + b'"' + encode_varint(len(self.data)) + self.data
+        return head + b'"' + encode_varint(len(self.data)) if self.data else head
 
     @staticmethod
     def decode(data: bytes) -> Entry:

@@ -58,9 +58,10 @@ class MsgAppEncoder:
     def _encode_entries(self, entries: list[Entry], commit: int) -> bytes:
         parts = [b"\x01" + U64.pack(len(entries))]
         for entry in entries:
-            encoded = entry.encode()
-            parts.append(U64.pack(len(encoded)))
-            parts.append(encoded)
+            head = entry.encode_head()
+            parts.append(U64.pack(len(head) + len(entry.data)))
+            parts.append(head)
+            parts.append(entry.data)
         parts.append(U64.pack(commit))
         return b"".join(parts)
 
