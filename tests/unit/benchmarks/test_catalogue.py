@@ -31,6 +31,11 @@ def test_rows_of_one_scenario_come_together() -> None:
     assert names("start-keys") == ["load-keys", "memory-keys", "start-keys"]
 
 
+def test_busy_selects_the_rows_that_are_quoted() -> None:
+    assert set(catalogue.BUSY_NAMES) <= set(names("busy"))
+    assert "put-100x1" not in names("busy")
+
+
 def test_an_unknown_name_is_an_error() -> None:
     with pytest.raises(ValueError, match="no scenario 'pu'"):
         names("pu")
