@@ -84,7 +84,7 @@ def test_refusals(words, text):
     assert text in raised.value.text
 
 
-@pytest.mark.parametrize(("word", "command"), [("us", "user"), ("usa", "usage")])
-def test_the_abbreviations_of_user_stay(word, command, capsys):
+@pytest.mark.parametrize(("word", "command"), [("us", "user"), ("usa", "usage"), ("t", "txn"), ("do", "downgrade")])
+def test_our_own_commands_take_no_abbreviation_away(word, command, capsys):
     etcdctl([word, "--help"])
     assert f"etcdctl {command} " in capsys.readouterr().out

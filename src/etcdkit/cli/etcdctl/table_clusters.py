@@ -75,4 +75,5 @@ DOCTOR: Final = Command(
 a finding is critical or the cluster cannot be examined.""",
     flags=(CommandFlag("skip", STRINGS, "", "checks whose findings you accept, such as authentication,quorum"),),
     module="doctor",
+    is_addition=True,
 )
