@@ -56,8 +56,9 @@ class DashboardMount:
             await self._inner(scope, receive, send)
             return
         headers = {name.decode("latin-1").lower(): value.decode("latin-1") for name, value in scope["headers"]}
-        address = (scope.get("client") or ("", 0))[0]
-        is_local = is_loopback(address) and not any(name in headers for name in _PROXY_HEADERS)
+        host, port = scope.get("client") or ("", 0)
+        address = f"{host}:{port}" if host else ""  # as the other APIs give it to logs, `top` and limits
+        is_local = is_loopback(host) and not any(name in headers for name in _PROXY_HEADERS)
         if not is_local and self._reach == LOCAL:
             await self._inner(scope, receive, send)  # as if there were no dashboard
             return

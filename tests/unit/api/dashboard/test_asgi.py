@@ -23,10 +23,12 @@ def ask(
     has_auth: bool = False,
     changes_without_auth: bool = False,
     body: bytes = b"{}",
+    addresses: list[str] | None = None,
     **headers: str,
 ) -> Reply:
     def connect(token: str, address: str) -> Any:
-        return None
+        if addresses is not None:
+            addresses.append(address)
 
     app = DashboardMount(
         PlainTextResponse("another service"),
@@ -39,6 +41,13 @@ def ask(
     )
     own = {HEADER: "1", "host": "127.0.0.1:2379", **{name.replace("_", "-"): value for name, value in headers.items()}}
     return call(app, target, method="POST", headers=own, client=client, body=body)
+
+
+def test_calls_have_the_address_and_port_of_the_browser() -> None:
+    addresses: list[str] = []
+    ask(client=OTHER, reach=ALL, addresses=addresses)
+    host, _, port = addresses[0].rpartition(":")
+    assert host == OTHER and port.isdigit()
 
 
 def test_other_paths_pass() -> None:
