@@ -2,6 +2,7 @@
 
 python -m etcdkit.sim --seeds 300 --first 0       run seeds 0 .. 299
 python -m etcdkit.sim --replay 17                 one seed, with its whole trace
+python -m etcdkit.sim --seeds 300 --auto-join     only seeds with --auto-join: 9, 19 .. 2999
 """
 
 from __future__ import annotations
@@ -10,14 +11,16 @@ import argparse
 import sys
 from collections import Counter
 from collections.abc import Sequence
+from itertools import count, islice
 
 from etcdkit.sim.run import Outcome, Run
 from etcdkit.sim.runner import run_seeds
+from etcdkit.sim.settings import has_auto_join
 
 # A long run says how far it is after so many.
 PROGRESS_SEEDS = 1_000
 # Event kinds of the summary line. They show whether the seeds caused enough faults.
-TOLD_KINDS = ("crash", "pause", "cut", "storm", "leader", "install", "conf", "stranded")
+TOLD_KINDS = ("crash", "pause", "cut", "storm", "leader", "install", "conf", "stranded", "wipe", "disks lost")
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -27,19 +30,21 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--first", type=int, default=0, metavar="K", help="the first of them")
     parser.add_argument("--processes", type=int, default=0, metavar="P", help="at once; 0: as many as processors")
     parser.add_argument("--replay", type=int, metavar="SEED", help="run one seed and print its trace")
+    parser.add_argument("--auto-join", action="store_true", help="only seeds with --auto-join")
     chosen = parser.parse_args(arguments)
     if chosen.replay is not None:
         return replay(chosen.replay)
     events = operations = failed = 0
     counts: Counter[str] = Counter()
-    for outcome in run_seeds(range(chosen.first, chosen.first + chosen.seeds), chosen.processes):
+    seeds = (seed for seed in count(chosen.first) if has_auto_join(seed) or not chosen.auto_join)
+    for done, outcome in enumerate(run_seeds(list(islice(seeds, chosen.seeds)), chosen.processes), 1):
         events += outcome.events
         operations += outcome.operations
         counts.update(outcome.counts)
         if outcome.fault:
             failed += 1
             print(describe_failure(outcome), flush=True)
-        if (outcome.seed - chosen.first) % PROGRESS_SEEDS == PROGRESS_SEEDS - 1:
+        if done % PROGRESS_SEEDS == 0:
             print(f"up to seed {outcome.seed}: {failed} failed", file=sys.stderr, flush=True)
     told = ", ".join([f"{counts[kind]} {kind}" for kind in TOLD_KINDS])
     print(f"{chosen.seeds} seeds, {failed} failed: {events} events, {operations} operations, {told}")

@@ -55,6 +55,10 @@ class SharedHistory:
         return len(self._entries) - 1
 
     @property
+    def has_had_leader(self) -> bool:
+        return bool(self._leaders)
+
+    @property
     def order(self) -> list[int | OwnRequest]:
         """What took effect, in log order: the numbers of operations, and the requests that members made themselves."""
         found: list[int | OwnRequest] = []

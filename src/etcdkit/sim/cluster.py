@@ -122,6 +122,10 @@ class SimulatedCluster:
         process = self.processes.get(member)
         return member, None if process is None else (process.loop, process.application)
 
+    def addresses(self) -> list[int]:
+        """Return those between whom the network can be cut."""
+        return sorted(self.processes)
+
     def running(self) -> Iterator[SimulatedProcess]:
         """Yield the processes that are neither paused nor dead, by id."""
         return (process for _, process in sorted(self.processes.items()) if process.loop.is_alive)
@@ -136,10 +140,7 @@ class SimulatedCluster:
         if member in self.processes or member in self.removed:
             return
         self._incarnations += 1
-        disk = self.disks[member]
-        process = SimulatedProcess(
-            self._context, member, self._incarnations, disk, random.Random(self.rng.random()), self._on_exit
-        )
+        process = self._make_process(member, self.disks[member], random.Random(self.rng.random()))
         recovered = process.server.recovered
         self.trace.add(
             member,
@@ -149,6 +150,9 @@ class SimulatedCluster:
         )
         self.processes[member] = process
         process.start()
+
+    def _make_process(self, member: int, disk: Disk, rng: random.Random) -> SimulatedProcess:
+        return SimulatedProcess(self._context, member, self._incarnations, disk, rng, self._on_exit)
 
     def crash(self, member: int, *, power: bool) -> None:
         process = self.processes.pop(member, None)

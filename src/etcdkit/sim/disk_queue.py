@@ -28,6 +28,7 @@ class DiskQueue:
         self._is_busy = is_busy  # never reports idle, so that every write goes through the queue
         self._jobs: list[tuple[Job, Done]] = []
         self._hangs_until = 0.0  # by the clock of the loop
+        self._began = 0.0  # the first job
         self.is_working = False  # True while a job runs, False while the loop's code does
 
     @property
@@ -38,6 +39,11 @@ class DiskQueue:
     def hang_seconds(self) -> float:
         """How long the disk will still hang."""
         return max(0.0, self._hangs_until - self._loop.time())
+
+    @property
+    def worked_seconds(self) -> float:
+        """How long the first job has taken."""
+        return self._loop.time() - self._began
 
     def hang(self, seconds: float) -> None:
         self._hangs_until = self._loop.time() + seconds
@@ -63,6 +69,7 @@ class DiskQueue:
         await finished
 
     def _begin(self) -> None:
+        self._began = self._loop.time()
         self._loop.call_later(self._job_seconds(), self._finish)
 
     def _finish(self) -> None:

@@ -156,7 +156,7 @@ class Nemesis:
 
     def _cut(self) -> None:
         cluster, rng = self._cluster, self._rng
-        members = sorted(cluster.processes)
+        members = cluster.addresses()
         if len(members) < 2:
             return
         leader = cluster.leader()

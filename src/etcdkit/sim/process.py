@@ -79,6 +79,11 @@ class SimulatedProcess:
         self.loop.enter(self._open)
         self.watches = WatchStreams(self.server, self.loop, random.Random(rng.random()), context.on_watch)
 
+    @property
+    def number(self) -> int:
+        """The number in its name and its client URL."""
+        return self.member_id
+
     # -- start
 
     def _open(self) -> None:
@@ -101,7 +106,7 @@ class SimulatedProcess:
         self.server = ObservedServer(
             context,
             environment,
-            _server_settings(context.settings, self.member_id),
+            _server_settings(context.settings, self.number),
             recovered,
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
@@ -180,7 +185,7 @@ class SimulatedProcess:
         server.fatal.add_done_callback(self._end)
         await server.start(listener)
         server.be_elected_soon()
-        await server.publish((f"http://member-{self.member_id}:2379",))
+        await server.publish((f"http://member-{self.number}:2379",))
 
     def _end(self, fatal: Any) -> None:
         if isinstance(fatal.result(), MemberRemoved):
@@ -191,8 +196,11 @@ class SimulatedProcess:
     def application(self) -> Application:
         """The endpoints of the peer port."""
         if self._application is None:
-            self._application = build_peer_api(self.server)
+            self._application = self._build_application()
         return self._application
+
+    def _build_application(self) -> Application:
+        return build_peer_api(self.server)
 
     # -- time
 
@@ -202,7 +210,8 @@ class SimulatedProcess:
     def _stand_still(self) -> float:
         """Return how long a sync takes now. On the loop it blocks the process for that time."""
         if self.disk_queue.is_working:
-            return 0.0  # the queue has waited already
+            # The queue has waited already. Only a member that watches its disk is told for how long.
+            return self.disk_queue.worked_seconds if self._context.settings.slow_disk_handover_seconds else 0.0
         seconds = self.disk_queue.hang_seconds
         if self.sync_factor > 1:
             seconds += self._sync_seconds()
@@ -317,10 +326,12 @@ class SimulatedProcess:
         return self.disk.lose_power(self._rng) if power else 0
 
 
-def _server_settings(settings: Any, member_id: int) -> ServerSettings:
+def _server_settings(settings: Any, number: int) -> ServerSettings:
     """Return the shipped settings, with limits so low that a short run reaches them."""
     return ServerSettings(
-        name=f"m{member_id}",
+        name=f"m{number}",
+        avoid_leadership=number in settings.avoiding_leadership,
+        slow_disk_handover_seconds=settings.slow_disk_handover_seconds,
         snapshot_count=settings.snapshot_count,
         snapshot_catchup_entries=settings.catchup_entries,
         pre_vote=settings.pre_vote,

@@ -18,6 +18,8 @@ from typing import Final
 from etcdkit.pb import rpc_pb2
 from etcdkit.sim.agreement import check_logs_match
 from etcdkit.sim.applier import read_v2_tree
+from etcdkit.sim.auto_join import AutoJoinCluster
+from etcdkit.sim.auto_join_nemesis import AutoJoinNemesis
 from etcdkit.sim.client import SimulatedClient
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.cluster import SimulatedCluster
@@ -28,7 +30,7 @@ from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
-from etcdkit.sim.settings import Settings, choose_settings
+from etcdkit.sim.settings import Settings, choose_settings, has_auto_join, with_auto_join
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.watch_client import WatchClient
 from etcdkit.state.alarm import CORRUPT
@@ -38,6 +40,9 @@ from etcdkit.state.alarm import CORRUPT
 HEALING_SECONDS: Final = 30.0
 # Enough for a thousand entries, one per message.
 CATCHING_UP_SECONDS: Final = 120.0
+# Machines with --auto-join join one after the other, each with the whole log.
+JOIN_WAIT_SECONDS: Final = 15.0
+JOIN_WAITS_MAX: Final = 20
 # After the recovery, clients go on for this time without faults.
 PEACE_SECONDS: Final = 1.0
 # Then each member gets this many attempts to answer a request.
@@ -86,6 +91,8 @@ class Run:
     def __init__(self, seed: int, faults: Faults = NO_FAULTS, settings: Settings | None = None) -> None:
         self._rng = random.Random(seed)
         chosen = choose_settings(random.Random(self._rng.random()))
+        if has_auto_join(seed):
+            chosen = with_auto_join(chosen, random.Random(f"auto-join {seed}"))
         self.settings = settings or chosen
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
@@ -106,14 +113,18 @@ class Run:
         return ""
 
     def _run(self) -> None:
-        cluster = self.cluster = SimulatedCluster(
+        cluster = self.cluster = (AutoJoinCluster if self.settings.auto_join else SimulatedCluster)(
             self.settings, random.Random(self._rng.random()), self.schedule, self.trace, self._faults
         )
         self._add_clients(cluster)
-        nemesis = Nemesis(cluster, random.Random(self._rng.random()))
+        rng = random.Random(self._rng.random())
+        nemesis = AutoJoinNemesis(cluster, rng) if isinstance(cluster, AutoJoinCluster) else Nemesis(cluster, rng)
         nemesis.start()
         self.schedule.run_until(self.settings.chaos_seconds)
         nemesis.stop()
+        if isinstance(cluster, AutoJoinCluster) and not self._wait_joined(cluster):
+            self.trace.add(0, "disks lost")
+            return
         try:
             self._heal(cluster)
         except Fault:
@@ -122,6 +133,15 @@ class Run:
             self.trace.add(0, "stranded")
         else:
             self._judge(cluster)
+
+    def _wait_joined(self, cluster: AutoJoinCluster) -> bool:
+        """Wait until all machines are voters. Return False if they wait, as they must, for a quorum that is gone."""
+        for _ in range(JOIN_WAITS_MAX):
+            if self.schedule.run_until(self.schedule.now + JOIN_WAIT_SECONDS, cluster.is_complete):
+                return True
+            if cluster.is_beyond_repair():
+                return False
+        raise Fault(f"not all machines are voters within {JOIN_WAITS_MAX * JOIN_WAIT_SECONDS:.0f} s of peace")
 
     def _heal(self, cluster: SimulatedCluster) -> None:
         # A leader that cannot hand over its leadership takes seconds to stop.

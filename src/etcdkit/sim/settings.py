@@ -13,6 +13,8 @@ from typing import Final
 TICK_SECONDS: Final = 0.1
 # Share of runs with a single member.
 ALONE_SHARE: Final = 0.07
+# One of so many seeds has --auto-join: those that end in 9.
+AUTO_JOIN_EVERY: Final = 10
 
 CRASH: Final = "crash"
 TORN_WRITE: Final = "torn write"
@@ -80,6 +82,13 @@ class Settings:
     lease_checkpoints: bool = False
     corruption_checks: bool = False
     replay_seconds: float = 0.0  # the longest time that a process takes to apply the log that it finds at its start
+    avoiding_leadership: tuple[int, ...] = ()  # the members with --avoid-leadership
+    slow_disk_handover_seconds: float = 0.0
+    auto_join: bool = False  # the following count only with it
+    later_machines: int = 0  # beyond the listed `members`
+    has_twin: bool = False
+    step_fault_share: float = 0.0  # share of the steps of --auto-join in which a fault strikes
+    loses_quorum: bool = False
 
 
 def choose_settings(rng: random.Random) -> Settings:
@@ -133,4 +142,30 @@ def choose_settings(rng: random.Random) -> Settings:
         has_lease_keepers=rng.random() < 0.5,
         has_quick_elections=rng.random() < 0.3,
         replay_seconds=rng.choice((0.0, 0.0, 3.0, 8.0)),
+    )
+
+
+def has_auto_join(seed: int) -> bool:
+    return seed % AUTO_JOIN_EVERY == AUTO_JOIN_EVERY - 1
+
+
+def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
+    """Return the settings of a run with --auto-join. It is longer and calmer, since each join takes seconds."""
+    members = rng.choice((3, 3, 3, 5))
+    return replace(
+        settings,
+        auto_join=True,
+        members=members,
+        troubles=tuple([trouble for trouble in settings.troubles if trouble != MEMBERS]),
+        trouble_seconds=2 * settings.trouble_seconds,
+        chaos_seconds=2 * settings.chaos_seconds,
+        think_seconds=max(0.2, settings.think_seconds),
+        # Otherwise a short log is replayed for longer than a join may take.
+        replay_seconds=min(1.0, settings.replay_seconds),
+        later_machines=rng.choice((0, 0, 1, 2)) if members == 3 else 0,
+        has_twin=rng.random() < 0.3,
+        step_fault_share=rng.choice((0.0, 0.15, 0.4)),
+        loses_quorum=rng.random() < 0.15,
+        avoiding_leadership=tuple(rng.sample(range(1, members + 1), rng.choice((0, 0, 1, members)))),
+        slow_disk_handover_seconds=rng.choice((0.0, 0.02)),
     )

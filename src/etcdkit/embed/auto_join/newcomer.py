@@ -78,7 +78,7 @@ class Newcomer:
         self._ticket = store.load().own
         if not self._ticket:
             self._renew_ticket()
-        self.application = build_waiting_app(self._describe, self._note_call)
+        self.application = build_waiting_app(self._describe, self.note_call)
 
     async def decide(self) -> Identity:
         """Return the identity with which the member starts. Wait for as long as none is safe."""
@@ -98,7 +98,8 @@ class Newcomer:
         is_called = self._clock() - self._called_at < CALLED_SECONDS
         return NoData(name=self._name, ticket=self._ticket, plan=self._plan, is_called=is_called)
 
-    def _note_call(self) -> None:
+    def note_call(self) -> None:
+        """A member with data has tried to send raft's messages to this peer port."""
         self._called_at = self._clock()
 
     async def _attempt(self) -> Identity:

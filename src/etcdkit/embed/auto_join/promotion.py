@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info
@@ -9,7 +11,7 @@ from etcdkit.embed.auto_join.steps import ClusterClient, MustWait, repeat
 from etcdkit.server.server import Server
 
 
-async def wait_promoted(server: Server, client: ClusterClient) -> None:
+async def wait_promoted(server: Server, client: ClusterClient, log: logging.Logger) -> None:
     """Return when this member is a voter. It must have published itself: then it has applied the log up to there."""
 
     def is_learner() -> bool:
@@ -36,6 +38,6 @@ async def wait_promoted(server: Server, client: ClusterClient) -> None:
 
     if is_learner():
         own_id = format_id(server.member_id)
-        log_info(server.log, "auto-join: caught up; asking for the promotion", local_member_id=own_id)
-        await repeat(promote, server.log)
-        log_info(server.log, "auto-join: this member is a voter", local_member_id=own_id)
+        log_info(log, "auto-join: caught up; asking for the promotion", local_member_id=own_id)
+        await repeat(promote, log)
+        log_info(log, "auto-join: this member is a voter", local_member_id=own_id)

@@ -66,7 +66,8 @@ async def become_voter(server: Server, config: Config, tls: MemberTls) -> None:
             read_password(config.auto_join_password_file)
         except OSError as error:  # said now, and not only on the day on which the disk is lost
             log_warn(server.log, "auto-join: cannot read the password file", error=str(error))
-    promoting = server.tasks.start(wait_promoted(server, GrpcClusterClient(config, tls.client_settings, server.log)))
+    client = GrpcClusterClient(config, tls.client_settings, server.log)
+    promoting = server.tasks.start(wait_promoted(server, client, server.log))
     await asyncio.wait({promoting, server.fatal}, return_when=asyncio.FIRST_COMPLETED)  # type: ignore[type-var]
     if server.fatal.done():
         raise server.fatal.result()

@@ -1,0 +1,204 @@
+"""A simulated cluster without an operator: all machines have --auto-join, and start with empty disks.
+
+Beside the listed machines there may be up to two more: one that is not listed, and one whose list also contains itself.
+There may be a twin, too: a second process with the name and the peer URL of the first machine.
+
+Checks, in addition to those of every run
+  * All founders found the same cluster.
+  * A member id gets only one disk, unless all machines were without data in between. A second cluster breaks this rule,
+    and so does a wiped member that votes under its old id.
+  * A machine asks only for the removal of an id of its own that has lost its disk.
+  * After the faults, all machines become voters, unless a quorum has lost its disks.
+"""
+
+from __future__ import annotations
+
+import logging
+import random
+from collections.abc import Callable, Collection
+from functools import partial
+from typing import Final
+
+from etcdkit.base.invariant import InvariantError
+from etcdkit.embed.auto_join.tickets import Tickets
+from etcdkit.pb.raft_values import HardState
+from etcdkit.server.bootstrap.recover import Identity
+from etcdkit.sim.clock import ProcessLoop
+from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.disk import Disk, fresh_disk
+from etcdkit.sim.http import Application
+from etcdkit.sim.machine import JoinedProcess, Machine, WaitingProcess, peer_url
+from etcdkit.sim.process import SimulatedProcess
+
+TWIN: Final = 99
+# How often members dial those whom they cannot reach. Real ones do it ten times a second.
+DIAL_SECONDS: Final = 0.5
+
+
+class StepHandler(logging.Handler):
+    """Passes on the log lines of --auto-join: each one is a step."""
+
+    def __init__(self, on_step: Callable[[str], None]) -> None:
+        super().__init__()
+        self._on_step = on_step
+
+    def emit(self, record: logging.LogRecord) -> None:
+        reason = getattr(record, "fields", {}).get("reason", "")
+        self._on_step(f"{record.msg.removeprefix('auto-join: ')} {reason}".rstrip())
+
+
+class AutoJoinCluster(SimulatedCluster):
+    """See the top of the file. No machine runs before `boot`."""
+
+    def _found(self) -> None:
+        self.machines: dict[int, Machine] = {}
+        self.on_step: Callable[[Machine, str], None] = lambda machine, step: None
+        self._owners: dict[int, int] = {}  # member id -> its machine, for ids that were given a disk
+        self._wiped: set[int] = set()  # ids that lost their disk or their ticket
+        self._founded_id = 0
+        count = self.settings.members
+        for number in range(1, count + 1 + self.settings.later_machines):
+            listed = [*range(1, count + 1), *([number] if number == count + 2 else [])]
+            self._add_machine(number, number, listed)
+        if self.settings.has_twin:
+            self._add_machine(TWIN, 1, range(1, count + 1))
+        self.schedule.call_later(DIAL_SECONDS, self._dial)
+
+    def _add_machine(self, number: int, named_after: int, listed: Collection[int]) -> None:
+        identity = Identity(
+            name=f"m{named_after}",
+            initial_advertise_peer_urls=(peer_url(named_after),),
+            initial_cluster_token="simulated",
+            initial_cluster={f"m{each}": (peer_url(each),) for each in listed},
+        )
+        address = identity.new_cluster().member_id if number in listed else number
+        machine = Machine(number=number, identity=identity, address=address, log=logging.Logger("auto-join"))
+        machine.log.addHandler(StepHandler(partial(self._note_step, machine)))
+        self.machines[number] = machine
+        if address != number:
+            self.trace.names[address] = number
+
+    def _note_step(self, machine: Machine, step: str) -> None:
+        self.trace.add(machine.address, "step", step)
+        self.on_step(machine, step)
+
+    # -- processes
+
+    def boot(self, machine: Machine) -> None:
+        """Run a machine's command line, unless it runs."""
+        if machine.waiting is not None:
+            return
+        if machine.address in self.disks:
+            super().start(machine.address)
+            return
+        rng = random.Random(self.rng.random())
+        machine.waiting = WaitingProcess(self._context, machine, rng, partial(self._create_files, machine))
+
+    def _find_machine(self, address: int) -> Machine | None:
+        return next((machine for machine in self.machines.values() if machine.address == address), None)
+
+    def start(self, member: int) -> None:
+        machine = self._find_machine(member)
+        if machine is not None:
+            self.boot(machine)
+
+    def crash(self, member: int, *, power: bool) -> None:
+        machine = self._find_machine(member)
+        if machine is not None and machine.waiting is not None:
+            self.trace.add(member, "crash", "without data")
+            machine.waiting.loop.kill()
+            machine.waiting = None
+        super().crash(member, power=power)
+
+    def wipe(self, machine: Machine) -> None:
+        self.crash(machine.address, power=True)
+        self.trace.add(machine.address, "wipe")
+        self.disks.pop(machine.address, None)
+        self._wiped.add(machine.address)
+        machine.tickets = Tickets()
+        if not self.disks:
+            self._owners.clear()
+
+    def end(self) -> None:
+        super().end()
+        for machine in self.machines.values():
+            if machine.waiting is not None:
+                machine.waiting.loop.kill()
+
+    def _create_files(self, machine: Machine, identity: Identity) -> None:
+        """Do what server.bootstrap.recover does with an empty directory, and start the member a moment later."""
+        assert machine.waiting is not None
+        machine.waiting.loop.kill()
+        machine.waiting = None
+        if identity.existing_cluster is None:
+            new = identity.new_cluster()
+            member_id, disk = new.member_id, fresh_disk(new.entries(), new.hard_state())
+            self._founded_id = self._founded_id or new.cluster_id
+            if new.cluster_id != self._founded_id:
+                raise InvariantError(f"machine {machine.number} founds a second cluster, with other members")
+        else:
+            member_id, disk = identity.existing_cluster.member_id, fresh_disk([], HardState())
+            disk.remotes = identity.existing_cluster.remotes
+            self.trace.names[member_id] = 100 * (self.trace.counts["files"] + 1) + machine.number
+        if member_id in self._owners:
+            raise InvariantError(f"machine {machine.number} starts with an empty disk under an id that had data")
+        self._owners[member_id], self.disks[member_id], machine.address = machine.number, disk, member_id
+        self._wiped.discard(member_id)
+        self.trace.add(member_id, "files", "of a founder" if identity.existing_cluster is None else "of a learner")
+        self.schedule.call_later(0.02, self.start, member_id)
+
+    def _make_process(self, member: int, disk: Disk, rng: random.Random) -> SimulatedProcess:
+        machine = self.machines[self._owners[member]]
+        return JoinedProcess(self._context, machine, self._incarnations, disk, rng, self._on_exit, self._check_removal)
+
+    def _check_removal(self, number: int, member_id: int) -> None:
+        if member_id in self.disks or self._owners.get(member_id, number) != number:
+            self.schedule.fail(InvariantError(f"machine {number} removes a member that has data, or is another's"))
+
+    def _start_added(self) -> None:
+        """Nobody starts them: they add themselves."""
+
+    # -- the network
+
+    def addresses(self) -> list[int]:
+        return sorted([*self.processes, *(each.address for each in self.machines.values() if each.waiting)])
+
+    def choose_member(self, rng: random.Random) -> int:
+        return rng.choice(sorted(self.processes) or [machine.address for machine in self.machines.values()])
+
+    def _find_application(self, host: str) -> tuple[int, tuple[ProcessLoop, Application] | None]:
+        machine = self.machines[int(host.removeprefix("member-"))]
+        if machine.waiting is not None:
+            return machine.address, (machine.waiting.loop, machine.waiting.newcomer.application)
+        process = self.processes.get(machine.address)
+        return machine.address, None if process is None else (process.loop, process.application)
+
+    def _dial(self) -> None:
+        """Raft's messages go by id, and never reach a process without data. Real members dial it by its URL."""
+        self.schedule.call_later(DIAL_SECONDS, self._dial)
+        for machine in self.machines.values():
+            if machine.waiting is not None and any(
+                not self.network.is_cut(process.member_id, machine.address)
+                and any(peer_url(machine.number) in each.peer_urls for each in process.server.membership.get_members())
+                for process in self.running()
+            ):
+                machine.waiting.loop.enter(machine.waiting.newcomer.note_call)
+
+    # -- the state of the cluster
+
+    def has_quorum_of_disks(self, *, without: int = 0) -> bool:
+        """Return whether most voters have kept their disks, in each configuration that a process has or may get."""
+        for process in self.processes.values():
+            state = process.server.raft.conf_state
+            for voters in (state.voters, *([*state.voters, each] for each in state.learners if without)):
+                if voters and 2 * sum(voter not in self._wiped and voter != without for voter in voters) <= len(voters):
+                    return False
+        return True
+
+    def is_beyond_repair(self) -> bool:
+        return self.leader() is None and not self.has_quorum_of_disks()
+
+    def is_complete(self) -> bool:
+        leader = self.leader()
+        wanted = {machine.address for machine in self.machines.values() if machine.number != TWIN}
+        return leader is not None and set(leader.server.raft.conf_state.voters) == wanted == self.processes.keys()
