@@ -191,7 +191,7 @@ class Newcomer:
             log_info(self._log, "auto-join: adding this member as a learner", through=url)
             member_id, members = await self._client.add_learner(url, self._urls)
         except EtcdError as error:
-            raise MustWait(f"{url} did not change the members: {error.text}") from None
+            raise MustWait(f"the cluster did not change its members: {error.text}") from None
         # Again: without this member, the others may have raised the cluster's version.
         version = await self._check_version(helper)
         log_info(self._log, "auto-join: starting as a learner", local_member_id=format_id(member_id))
@@ -209,7 +209,8 @@ class Newcomer:
         others = [member for view in views for member in view.members if not self._has_own_url(member)]
         voters = {url: member for member in others if not member.is_learner for url in member.client_urls}
         failures = []
-        for url, voter in sorted(voters.items()):
+        # In any order: a voter with a quorum may still refuse each change, if it is cut off from some of the others.
+        for url, voter in self._rng.sample(sorted(voters.items()), len(voters)):
             try:
                 cluster = await self._client.list_members(url)
             except EtcdError as error:
@@ -218,7 +219,7 @@ class Newcomer:
             if cluster.cluster_id == cluster_ids[0]:
                 return voter, url, cluster
             failures.append(f"{url}: it leads to another cluster")
-        details = "; ".join(failures) or "no member serves clients"
+        details = "; ".join(sorted(failures)) or "no member serves clients"
         raise MustWait(f"the cluster exists, but has no quorum or refuses this member ({details})")
 
     def _has_own_url(self, member: Member) -> bool:

@@ -12,7 +12,10 @@ from etcdkit.base.log import log_warn
 from etcdkit.server.bootstrap.join_cluster import RemoteCluster
 from etcdkit.state.members import Member
 
-RETRY_SECONDS: Final = 0.5
+# The pause between attempts grows: each one may cost the cluster a login and a refused entry.
+RETRY_SECONDS_FIRST: Final = 0.3
+RETRY_SECONDS_MAX: Final = 3.0
+RETRY_GROWTH: Final = 1.2
 # The same reason for waiting is logged again after this time.
 REMIND_SECONDS: Final = 30.0
 
@@ -40,7 +43,7 @@ class MustWait(Exception):
 async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger) -> ResultT:
     """Run `step` until it raises no MustWait; log why it has to wait."""
     clock = asyncio.get_running_loop().time
-    told, told_at = "", -inf
+    told, told_at, pause = "", -inf, RETRY_SECONDS_FIRST
     while True:
         try:
             return await step()
@@ -48,4 +51,5 @@ async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger) ->
             if str(reason) != told or clock() - told_at >= REMIND_SECONDS:
                 told, told_at = str(reason), clock()
                 log_warn(log, "auto-join: waiting", reason=told)
-        await asyncio.sleep(RETRY_SECONDS)
+        await asyncio.sleep(pause)
+        pause = min(pause * RETRY_GROWTH, RETRY_SECONDS_MAX)

@@ -96,6 +96,8 @@ def _check_auto_join(config: Config) -> None:
         raise ConfigError("--auto-join needs --initial-cluster; it does not work with discovery or --proxy")
     if bool(config.auto_join_user) != bool(config.auto_join_password_file):
         raise ConfigError("both --auto-join-user and --auto-join-password-file must be set")
+    if ":" in config.auto_join_user:
+        raise ConfigError("--auto-join-user takes only a name; the password belongs in --auto-join-password-file")
     if bool(config.auto_join_cert_file) != bool(config.auto_join_key_file):
         raise ConfigError("both --auto-join-cert-file and --auto-join-key-file must be set")
 

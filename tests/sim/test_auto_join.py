@@ -1,0 +1,51 @@
+"""Bugs in the safety rules of --auto-join show in the seeds that have it. Its modules are not compiled."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdkit.embed.auto_join.newcomer import Newcomer
+from etcdkit.embed.auto_join.survey import NoData
+from etcdkit.sim.run import run_seed
+from etcdkit.sim.settings import AUTO_JOIN_EVERY
+
+SEEDS_MAX = 100
+collect_tickets = Newcomer._collect_tickets
+
+
+def ask_only_a_majority(self, survey):
+    tickets = tuple(reply.ticket for reply in survey.values() if isinstance(reply, NoData) and not reply.is_called)
+    is_majority = self._plan and 2 * len(tickets) > len(self._identity.initial_cluster) == 3
+    return tickets if is_majority else collect_tickets(self, survey)
+
+
+def take_the_old_id(self, views):
+    return next((view.founders for view in views if view.founders and self._plan), ())
+
+
+def remove_any_learner(self, members):
+    return next((member for member in members if member.is_learner or member.name == self._name), None)
+
+
+# The method, what replaces it, the first seed to try, and the fault.
+BUGS = {
+    "a majority without data founds": ("_collect_tickets", ask_only_a_majority, 9, "under an id that had data"),
+    "a wiped member takes its old id": ("_find_founders", take_the_old_id, 9, "under an id that had data"),
+    "a member that answers is removed": ("_check_own_urls", lambda self, survey: None, 9, "removes a member"),
+    "the id of another is removed": ("_find_old_self", remove_any_learner, 9, "removes a member"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", BUGS)
+def test_a_planted_bug_is_found(name, monkeypatch):
+    method, wrong, first, text = BUGS[name]
+    monkeypatch.setattr(Newcomer, method, wrong)
+
+    seeds = range(first, first + SEEDS_MAX * AUTO_JOIN_EVERY, AUTO_JOIN_EVERY)
+    seed = next((seed for seed in seeds if text in run_seed(seed).fault), None)
+
+    assert seed is not None
+    monkeypatch.undo()
+    assert run_seed(seed).fault == ""
+    print(f"seed {seed}")

@@ -1,0 +1,242 @@
+"""The decisions of --auto-join in virtual time: one situation in each test. The simulator's checks run all along."""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+
+import pytest
+
+from etcdkit.embed.auto_join.tickets import Tickets
+from etcdkit.sim.auto_join import TWIN, AutoJoinCluster
+from etcdkit.sim.clock import Schedule
+from etcdkit.sim.faults import NO_FAULTS
+from etcdkit.sim.machine import peer_url
+from etcdkit.sim.trace import Trace
+from tests.unit.sim.worlds import CALM
+
+
+class Site:
+    def __init__(self, **settings):
+        schedule = Schedule()
+        settings = replace(CALM, members=3, auto_join=True, strict_reconfig_check=True, replay_seconds=0.0, **settings)
+        self.cluster = AutoJoinCluster(settings, random.Random(1), schedule, Trace(schedule), NO_FAULTS)
+        self.machines = self.cluster.machines
+        self.steps = []
+        self.cluster.on_step = lambda machine, step: self.steps.append((machine.number, step))
+
+    def boot(self, *numbers):
+        for number in numbers:
+            self.cluster.boot(self.machines[number])
+
+    def crash(self, *numbers):
+        for number in numbers:
+            self.cluster.crash(self.machines[number].address, power=True)
+
+    def wipe(self, *numbers):
+        for number in numbers:
+            self.cluster.wipe(self.machines[number])
+
+    def wait(self, is_true):
+        assert self.cluster.schedule.run_until(self.cluster.schedule.now + 60, is_true), self.steps
+
+    def wait_for_step(self, number, text):
+        self.steps.clear()
+        self.wait(lambda: any(each == number and text in step for each, step in self.steps))
+
+    def pass_time(self, seconds):
+        self.cluster.schedule.run_until(self.cluster.schedule.now + seconds)
+
+    def found(self, *more):
+        self.boot(1, 2, 3, *more)
+        self.wait(lambda: len(self.members()) == 3 + len(more) and self.are_all_started_voters())
+
+    def members(self):
+        leader = self.cluster.leader()
+        return leader.server.membership.get_members() if leader else []
+
+    def are_all_started_voters(self):
+        return all(member.client_urls and not member.is_learner for member in self.members())
+
+    def ids(self):
+        return {member.id for member in self.members()}
+
+    def with_data(self):
+        return [number for number, machine in self.machines.items() if machine.address in self.cluster.disks]
+
+
+@pytest.fixture
+def make_site():
+    sites = []
+
+    def make(**settings):
+        sites.append(Site(**settings))
+        return sites[-1]
+
+    yield make
+    for site in sites:
+        site.cluster.end()
+
+
+def test_nothing_is_founded_until_all_listed_members_answer(make_site):
+    site = make_site()
+    site.boot(1, 2)
+    site.wait_for_step(1, "no answer from m3")
+    site.pass_time(10)
+    assert site.with_data() == []
+
+    site.found()
+
+    assert site.ids() == {member.id for member in site.machines[1].identity.new_cluster().members}
+
+
+def test_the_others_follow_a_founder_although_all_crash_just_after_its_founding(make_site):
+    site = make_site()
+    site.boot(1, 2, 3)
+    site.wait(site.with_data)
+    site.crash(1, 2, 3)
+    assert len(site.with_data()) == 1
+
+    site.found()
+
+    assert not any("learner" in step for _, step in site.steps)
+    assert all(machine.tickets.own == "" for machine in site.machines.values())
+
+
+def test_a_disk_that_changes_between_the_two_surveys_delays_the_founding(make_site):
+    site = make_site()
+    site.boot(1, 2, 3)
+    site.pass_time(1)
+    site.wipe(3)
+    site.boot(3)
+
+    site.wait_for_step(1, "a member has a new disk")
+
+    assert site.with_data() == []
+
+
+def test_two_wiped_members_found_nothing_and_take_no_id(make_site):
+    site = make_site()
+    site.found()
+    site.crash(3)
+    site.wipe(1, 2)
+    site.boot(1, 2)
+    site.pass_time(10)
+    site.boot(3)
+
+    site.wait_for_step(1, "has no quorum")
+    site.pass_time(10)
+
+    assert site.with_data() == [3]
+
+
+def test_members_that_are_not_listed_prevent_a_new_founding(make_site):
+    site = make_site(later_machines=1)
+    site.found(4)
+    site.wipe(1, 2, 3)
+    site.boot(1, 2, 3)
+
+    site.wait_for_step(1, "a member with data calls")
+    site.pass_time(10)
+
+    assert site.with_data() == [4]
+
+
+@pytest.mark.parametrize("is_wiped", [False, True])
+@pytest.mark.parametrize("step", ["removing", "adding", "starting as a learner", "asking for the promotion"])
+def test_it_goes_on_after_a_crash_in_each_step(make_site, step, is_wiped):
+    site = make_site()
+    site.found()
+    old = site.machines[1].address
+    site.wipe(1)
+    site.boot(1)
+    site.wait_for_step(1, step)
+    site.pass_time(0.001)
+    (site.wipe if is_wiped else site.crash)(1)
+    site.pass_time(0.5)  # the request takes effect without it
+
+    site.boot(1)
+    site.wait(site.cluster.is_complete)
+
+    assert old not in site.ids()
+
+
+def test_two_new_machines_join_one_after_the_other_although_all_start_at_once(make_site):
+    """The list of the fifth contains itself, that of the fourth does not. Neither may found."""
+    site = make_site(later_machines=2)
+
+    site.found(4, 5)
+
+    assert sorted(number for number, step in site.steps if "founding" in step) == [1, 2, 3]
+
+
+def test_a_member_keeps_its_old_id_while_another_is_a_learner(make_site):
+    site = make_site(later_machines=1)
+    site.found()
+    site.boot(4)
+    site.wait_for_step(4, "starting as a learner")
+    site.wait(lambda: 4 in site.with_data())
+    site.wipe(4, 1)
+    site.boot(1)
+
+    site.wait_for_step(1, "another change is under way")
+    assert site.machines[1].address in site.ids()
+
+    site.boot(4)
+    site.wait(site.cluster.is_complete)
+
+
+def test_a_second_process_with_the_same_name_and_url_removes_nothing(make_site):
+    site = make_site(has_twin=True)
+    site.found()
+    ids = site.ids()
+
+    site.boot(TWIN)
+    site.wait_for_step(TWIN, "another process answers")
+    site.crash(1)
+    site.wait_for_step(TWIN, "cannot reach itself")
+    site.pass_time(5)
+
+    assert site.ids() == ids
+
+
+@pytest.mark.parametrize(("number", "name"), [(4, "m1"), (1, "other")])
+def test_a_member_with_only_the_name_or_only_the_url_is_not_removed(make_site, number, name):
+    site = make_site(later_machines=1)
+    site.found()
+    ids = site.ids()
+    site.wipe(1)
+    machine = site.machines[number]
+    machine.identity = replace(machine.identity, name=name, initial_cluster={"m2": (peer_url(2),)})
+
+    site.boot(number)
+    site.wait_for_step(number, "but not both")
+
+    assert site.ids() == ids
+
+
+def test_with_the_state_existing_nothing_is_founded(make_site):
+    site = make_site()
+    site.machines[3].identity = replace(site.machines[3].identity, is_new_cluster=False)
+
+    site.boot(1, 2, 3)
+    site.pass_time(10)
+
+    assert site.with_data() == []
+    assert any(number == 3 and "no cluster exists yet" in step for number, step in site.steps)
+
+
+def test_a_founder_that_was_removed_before_its_first_start_joins_as_a_new_member(make_site):
+    site = make_site()
+    site.boot(1, 2, 3)
+    site.wait(site.with_data)
+    late = next(number for number in (1, 2, 3) if number not in site.with_data())
+    site.crash(late)
+    site.wait(lambda: sum(bool(member.client_urls) for member in site.members()) == 2)
+    site.cluster.remove_member(site.cluster.leader(), site.machines[late].address)
+    site.pass_time(1)
+    assert len(site.members()) == 2 and site.machines[late].tickets != Tickets()
+
+    site.boot(late)
+
+    site.wait(site.cluster.is_complete)

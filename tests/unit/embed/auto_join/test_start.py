@@ -1,0 +1,85 @@
+"""--auto-join at its edges: flags, files, and answers that are not those of a member."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from etcdkit.embed.auto_join.grpc_client import read_password
+from etcdkit.embed.auto_join.survey import NoReply, ask_peer
+from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give_up_ticket
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import ConfigError
+from etcdkit.embed.settings.validate import check_config
+from etcdkit.transport.http1.fetch import HttpAnswer
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import start_reference_etcd
+
+
+@pytest.mark.parametrize(
+    ("settings", "text"),
+    [
+        ({"auto_join": True, "initial_cluster": "", "discovery_srv": "example.com"}, "needs --initial-cluster"),
+        ({"auto_join": True, "proxy": "on"}, "needs --initial-cluster"),
+        ({"auto_join_user": "root"}, "--auto-join-password-file must be set"),
+        ({"auto_join_user": "root:secret", "auto_join_password_file": "file"}, "only a name"),
+        ({"auto_join_key_file": "key"}, "--auto-join-key-file must be set"),
+        ({"slow_disk_handover_seconds": -1.0}, "must not be negative"),
+    ],
+)
+def test_contradicting_flags_are_refused(settings, text):
+    with pytest.raises(ConfigError, match=text):
+        check_config(Config(**settings))
+
+
+@pytest.mark.parametrize("saved", [b" a b", b" a b\n", b"\xef\xbb\xbf a b\r\n", b" a b\n\n"])
+def test_a_password_is_read_however_it_was_saved(tmp_path, saved):
+    (tmp_path / "password").write_bytes(saved)
+
+    assert read_password(str(tmp_path / "password")) == b" a b"
+
+
+def test_a_member_with_data_keeps_only_the_founders_tickets(tmp_path):
+    file = TicketFile(tmp_path / "data" / "member")
+    file.save(Tickets("a", ("a", "b")))
+
+    give_up_ticket(file)
+
+    assert file.load() == Tickets("", ("a", "b"))
+
+
+@pytest.mark.parametrize("content", [b"", b"\0\0", b"[]", b'{"ticket":"a"}', b"\xff"])
+def test_a_damaged_ticket_counts_as_none(tmp_path, content):
+    (tmp_path / FILE_NAME).write_bytes(content)
+
+    assert TicketFile(tmp_path).load() == Tickets()
+
+
+@pytest.mark.parametrize(
+    ("status", "body"), [(404, b""), (503, b""), (200, b"<html>"), (200, b"{}"), (200, b"[]"), (200, b'{"ticket":1}')]
+)
+def test_only_a_whole_answer_means_no_data(status, body):
+    async def ask(url, *, timeout_seconds):
+        return HttpAnswer(status, {}, body)
+
+    assert isinstance(asyncio.run(ask_peer("http://127.0.0.1:1", ask)), NoReply)
+
+
+def test_a_store_without_its_log_is_not_taken_for_an_empty_disk(tmp_path):
+    def start(*flags, wait):
+        return start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--auto-join", *flags], wait=wait)
+
+    first = start(f"--wal-dir={tmp_path / 'wal'}", wait=True)
+    first.stop()
+    files = sorted(first.data_dir.rglob("*"))
+
+    second = start(wait=False)
+    try:
+        assert second.process.wait(PATIENCE_SECONDS) == 1
+    finally:
+        second.kill()
+
+    assert "has no log. Check --wal-dir" in (tmp_path / "default.log").read_text()
+    assert sorted(first.data_dir.rglob("*")) == files
