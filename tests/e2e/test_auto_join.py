@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import ssl
 import threading
 import time
@@ -27,7 +28,7 @@ PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"
 
 
-def wait_until(is_true):
+def wait_until(is_true, seconds=0.2):
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:
@@ -36,7 +37,7 @@ def wait_until(is_true):
         except EtcdError:
             pass
         assert time.monotonic() < deadline
-        time.sleep(0.2)
+        time.sleep(seconds)
 
 
 class Machine:
@@ -53,7 +54,7 @@ class Machine:
         self.running = start_reference_etcd(
             self.site.folder,
             name=self.name,
-            initial_cluster=",".join(f"{each.name}={each.peer_url}" for each in self.site.machines[:3]),
+            initial_cluster=",".join(f"{each.name}={each.peer_url}" for each in self.site.machines[: self.site.listed]),
             flags=[*urls, *self.flags],
             binary=self.binary,
             environment=self.environment,
@@ -74,10 +75,10 @@ class Machine:
 
 
 class Site:
-    """Five machines. The first three are those of --initial-cluster."""
+    """Five machines. The first `listed` ones are those of --initial-cluster."""
 
-    def __init__(self, folder, scheme="http"):
-        self.folder, self.scheme = folder, scheme
+    def __init__(self, folder, scheme="http", listed=3):
+        self.folder, self.scheme, self.listed = folder, scheme, listed
         self.machines = [Machine(self, f"m{number}") for number in range(1, 6)]
         self.client_options = {}
 
@@ -178,7 +179,7 @@ def test_three_disks_are_wiped_in_turn_and_the_cluster_grows_to_five(tmp_path):
                 machine.start()
             site.wait_for_voters(5)
 
-        for step in ("founding the cluster", "removing this member's old id", "starting as a learner", "is a voter"):
+        for step in ("founding the cluster", "removing the old id", "starting as a learner", "is a voter"):
             site.machines[0].wait_for_log(step)
 
 
@@ -207,6 +208,22 @@ def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_pat
             assert wait_until(lambda: client.kv.get(b"kept")).kvs[0].value == b"yes"
 
 
+def test_the_only_listed_member_founds_nothing_while_another_calls_it(tmp_path):
+    with Site(tmp_path, listed=1) as site:
+        first, second = site.machines[:2]
+        first.start()
+        second.start()
+        site.wait_for_voters(2)
+
+        first.wipe()
+        first.start()
+
+        first.wait_for_log("a member with data calls m1")
+        first.running.process.terminate()
+        assert first.running.process.wait(PATIENCE_SECONDS) == -signal.SIGTERM
+        assert not (first.data_dir / "member/wal").exists()
+
+
 @pytest.mark.parametrize("version", ["3.5.36"])
 def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
     with Site(tmp_path, "https") as site:
@@ -226,6 +243,10 @@ def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
             ours.start()
             ours.wait_for_log("authentication failed")
             password_file.write_bytes(b"\xef\xbb\xbf" + PASSWORD.encode() + b"\r\n")
+            # It crashes as a learner, most often before its log has an entry.
+            wait_until((ours.data_dir / "member/wal").exists, seconds=0.005)
+            ours.running.kill()
+            ours.start()
             ids = site.wait_for_voters(3, without=ids["m1"])
             site.see_handover(ours, ids["m1"])
         assert '"reason":"--avoid-leadership"' in ours.log and PASSWORD not in ours.log

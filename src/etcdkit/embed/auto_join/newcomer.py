@@ -76,7 +76,8 @@ class Newcomer:
         self._plan = _hash_plan(identity)
         self._called_at = -inf
         self._ticket = store.load().own
-        if not self._ticket:
+        # A ticket of other flags proves nothing: with these, the member would begin another log than the founders.
+        if not self._ticket.startswith(f"{self._plan}/"):
             self._renew_ticket()
         self.application = build_waiting_app(self._describe, self.note_call)
 
@@ -88,7 +89,7 @@ class Newcomer:
         return identity
 
     def _renew_ticket(self) -> None:
-        ticket = f"{self._rng.getrandbits(128):032x}"
+        ticket = f"{self._plan}/{self._rng.getrandbits(128):032x}"
         self._store.save(Tickets(ticket))
         self._ticket = ticket
 
@@ -161,7 +162,7 @@ class Newcomer:
     def _find_founders(self, views: Sequence[HasData]) -> tuple[str, ...]:
         """Return the founders' tickets if this member is one of them, and was not removed while it was away."""
         founders = next((view.founders for view in views if self._ticket in view.founders), ())
-        if not (founders and self._plan):
+        if not founders:
             return ()
         own_id = self._identity.new_cluster().member_id
         is_member = all(own_id in [member.id for member in view.members] for view in views if view.members)
@@ -186,7 +187,7 @@ class Newcomer:
         self._renew_ticket()
         try:
             if old is not None:
-                log_info(self._log, "auto-join: removing this member's old id", old_member_id=format_id(old.id))
+                log_info(self._log, "auto-join: removing the old id", old_member_id=format_id(old.id))
                 await self._client.remove(url, old.id)
             log_info(self._log, "auto-join: adding this member as a learner", through=url)
             member_id, members = await self._client.add_learner(url, self._urls)
@@ -248,7 +249,7 @@ def _hash_plan(identity: Identity) -> str:
     """Return a hash of the first log entries of the cluster that this member would found; empty if it founds none."""
     if not identity.is_new_cluster or identity.name not in identity.initial_cluster:
         return ""
-    return hashlib.sha256(b"".join(entry.data for entry in identity.new_cluster().entries())).hexdigest()
+    return hashlib.sha256(b"".join(entry.data for entry in identity.new_cluster().entries())).hexdigest()[:16]
 
 
 def _with_data(survey: Survey) -> list[HasData]:

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdkit.embed.auto_join.tickets import Tickets
 from etcdkit.sim.auto_join import TWIN, AutoJoinCluster
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.faults import NO_FAULTS
@@ -226,17 +225,23 @@ def test_with_the_state_existing_nothing_is_founded(make_site):
     assert any(number == 3 and "no cluster exists yet" in step for number, step in site.steps)
 
 
-def test_a_founder_that_was_removed_before_its_first_start_joins_as_a_new_member(make_site):
-    site = make_site()
+@pytest.mark.parametrize("change", ["it is removed", "its list grows"])
+def test_a_late_founder_joins_as_a_new_member_if_its_place_has_changed(make_site, change):
+    site = make_site(later_machines=1)
     site.boot(1, 2, 3)
     site.wait(site.with_data)
     late = next(number for number in (1, 2, 3) if number not in site.with_data())
     site.crash(late)
     site.wait(lambda: sum(bool(member.client_urls) for member in site.members()) == 2)
-    site.cluster.remove_member(site.cluster.leader(), site.machines[late].address)
+    machine, old = site.machines[late], site.machines[late].address
+    if change == "it is removed":
+        site.cluster.remove_member(site.cluster.leader(), old)
+    else:
+        listed = {**machine.identity.initial_cluster, "m4": (peer_url(4),)}
+        machine.identity = replace(machine.identity, initial_cluster=listed)
     site.pass_time(1)
-    assert len(site.members()) == 2 and site.machines[late].tickets != Tickets()
 
     site.boot(late)
+    site.wait(lambda: len(site.members()) == 3 and site.are_all_started_voters())
 
-    site.wait(site.cluster.is_complete)
+    assert old not in site.ids()
