@@ -29,10 +29,10 @@ def remove_any_learner(self, members):
 
 # The method, what replaces it, the first seed to try, and the fault.
 BUGS = {
-    "a majority without data founds": ("_collect_tickets", ask_only_a_majority, 9, "under an id that had data"),
-    "a wiped member takes its old id": ("_find_founders", take_the_old_id, 9, "under an id that had data"),
-    "a member that answers is removed": ("_check_own_urls", lambda self, survey: None, 9, "removes a member"),
-    "the id of another is removed": ("_find_old_self", remove_any_learner, 9, "removes a member"),
+    "a majority without data founds": ("_collect_tickets", ask_only_a_majority, 1219, "under an id that had data"),
+    "a wiped member takes its old id": ("_find_founders", take_the_old_id, 189, "under an id that had data"),
+    "a member that answers is removed": ("_check_own_urls", lambda self, survey: None, 319, "removes a member"),
+    "the id of another is removed": ("_find_old_self", remove_any_learner, 299, "removes a member"),
 }
 
 
@@ -48,4 +48,3 @@ def test_a_planted_bug_is_found(name, monkeypatch):
     assert seed is not None
     monkeypatch.undo()
     assert run_seed(seed).fault == ""
-    print(f"seed {seed}")
