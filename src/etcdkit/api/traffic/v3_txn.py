@@ -9,8 +9,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb.rpc_pb2 import TxnRequest, TxnResponse
 from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, NOTHING, PUT, TXN, Op, TxnPlan, read_nested, read_request
 
-# A transaction with more operations than fit into so many characters continues in further lines.
-OPS_CHARACTERS_MAX: Final = 16_384
+# A transaction with more operations than fit into so many bytes continues in further lines.
+OPS_BYTES_MAX: Final = 16_384
 # Of a transaction that has failed, only so many are looked at: it may have failed because it has far too many.
 FAILED_OPS_MAX: Final = 512
 # Beside the kinds of `txn_plan`.
@@ -38,11 +38,11 @@ def show_ops(request: TxnRequest, response: TxnResponse | None, *, has_failed: b
     lines: list[list[str]] = [[]]
     size = 0
     for text in _list_ops(request, response, has_failed):
-        if size > OPS_CHARACTERS_MAX:
+        if size > OPS_BYTES_MAX:
             lines.append([])
             size = 0
         lines[-1].append(text)
-        size += len(text)
+        size += len(text.encode())
     if len(lines) == 1:
         return [f',"ops":[{",".join(lines[0])}]']
     return [f',"part":{at + 1},"parts":{len(lines)},"ops":[{",".join(ops)}]' for at, ops in enumerate(lines)]

@@ -109,7 +109,7 @@ def test_a_transaction_shows_what_ran(tmp_path):
     inner = rpc.RequestOp(
         request_txn=rpc.TxnRequest(compare=false, success=[put(b"no")], failure=[delete]).SerializeToString()
     )
-    keys = [b"%03d" % number + b"\xff" * 900 for number in range(100)]
+    keys = [b"%03d" % number + (b"\xff" * 900 if number < 20 else "🔑".encode() * 250) for number in range(100)]
 
     async def scenario(member):
         await member.put(b"a")
