@@ -151,15 +151,16 @@ def _takes_next_word(word: str, flags: FlagSet) -> bool:
 
 def _unknown_text(root: Command, word: str) -> str:
     lines = [f'unknown command "{word}" for "{root.name}"']
-    suggested = [child.name for child in root.children if _is_similar(word, child.name)]
+    suggested = [child.name for child in root.children if _is_similar(word, child)]
     if suggested:
         lines += ["", "Did you mean this?", *(f"\t{name}" for name in suggested), ""]
     return "\n".join(lines)
 
 
-def _is_similar(word: str, name: str) -> bool:
-    word, name = word.lower(), name.lower()
-    return name.startswith(word) or _distance(word, name) <= SUGGESTION_DISTANCE_MAX
+def _is_similar(word: str, command: Command) -> bool:
+    """An addition must be closer, so that etcd's messages stay as they are: `foo` does not suggest `top`."""
+    word, name = word.lower(), command.name.lower()
+    return name.startswith(word) or _distance(word, name) <= (1 if command.is_addition else SUGGESTION_DISTANCE_MAX)
 
 
 def _distance(left: str, right: str) -> int:
