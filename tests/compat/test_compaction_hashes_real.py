@@ -18,9 +18,8 @@ def test_histories_in_which_often_no_key_is_left(tmp_path, version):
     with (
         start_reference_etcd(tmp_path, binary=go_etcd(version) / "etcd") as etcd,
         RpcClient([etcd.endpoint], command_timeout=PATIENCE_SECONDS) as client,
-        open_store(tmp_path / "ours") as store,
+        open_store(tmp_path / "ours", are_compactions_hashed=True) as store,
     ):
-        store.are_compactions_hashed = True
         for _ in range(60):
             for _ in range(rng.randint(1, 3)):
                 key, end = rng.choice([b"a", b"b"]), rng.choice([b"", b"c"])

@@ -27,15 +27,14 @@ from etcdkit.pb.rpc_pb2 import (
     TxnResponse,
 )
 from etcdkit.state.mvcc.answer import Answer, run_steps
-from etcdkit.state.mvcc.deletion import Deletion
-from etcdkit.state.mvcc.holds import NO_HOLD
+from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import KEY
 from tests.model import requests
 from tests.model.mirror import Mirror
-from tests.unit.state.mvcc.store_on_disk import apply_txn
+from tests.unit.state.mvcc.store_on_disk import apply_txn, index_of, record_changes
 
 Outcome = Message | EtcdError
 
@@ -76,7 +75,7 @@ class StoreMachine(RuleBasedStateMachine):
     @initialize()
     def begin(self) -> None:
         self.store.restore()
-        self.store.record_changes = True
+        record_changes(self.store)
         self.mirror = Mirror(leases=set(requests.LEASES))
 
     # -- requests
@@ -95,9 +94,25 @@ class StoreMachine(RuleBasedStateMachine):
 
     @rule(request=requests.deletes(), read=requests.ranges(), txn=requests.reading_txns())
     def delete_range_in_slices(self, request: DeleteRangeRequest, read: RangeRequest, txn: TxnRequest) -> None:
+        if request.range_end:
+            steps = self.store.delete_range_steps(request, slice_kvs=1)
+            self.compare(
+                lambda: self.mirror.delete_range(request), self.with_reads(steps, read, txn), DeleteRangeResponse
+            )
+
+    @rule(request=requests.txns(), read=requests.ranges(), txn=requests.reading_txns())
+    def txn_in_slices(self, request: TxnRequest, read: RangeRequest, txn: TxnRequest) -> None:
+        requests.place_revisions(request, self.mirror.current)
+        if not (
+            isinstance(outcome_of(lambda: check_txn_request(request, 128)), DuplicateKey) or is_fatal_to_others(request)
+        ):
+            steps = self.store.txn_steps(request, slice_kvs=1)
+            self.compare(lambda: self.mirror.txn(request), self.with_reads(steps, read, txn), TxnResponse)
+
+    def with_reads(
+        self, steps: Generator[None, None, Answer], read: RangeRequest, txn: TxnRequest
+    ) -> Callable[[], Answer]:
         """Between the slices, all reads get the answers that they got before; compaction and commits go on."""
-        if not request.range_end:
-            return
         store = self.store
         requests.place_revision(read, self.mirror.current)
         requests.place_revisions(txn, self.mirror.current)
@@ -106,8 +121,8 @@ class StoreMachine(RuleBasedStateMachine):
             answers = [outcome_of(lambda: store.range(read).body), outcome_of(lambda: apply_txn(store, txn).body)]
             return [*answers, store.get(read.key).body, store.hash_kv()]
 
-        def delete() -> Answer:
-            before, steps = look(), Deletion(store, 1).range_steps(request)
+        def write() -> Answer:
+            before = look()
             while True:
                 try:
                     next(steps)
@@ -117,7 +132,7 @@ class StoreMachine(RuleBasedStateMachine):
                 self.backend.flush()
                 assert look() == before
 
-        self.compare(lambda: self.mirror.delete_range(request), delete, DeleteRangeResponse)
+        return write
 
     @rule(request=requests.txns(), is_prepared=st.booleans(), is_sliced=st.booleans())
     def txn(self, request: TxnRequest, is_prepared: bool, is_sliced: bool) -> None:
@@ -223,7 +238,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.book = Book()
         self.store = Store(self.backend, self.book)
         self.store.restore()
-        self.store.record_changes = True
+        record_changes(self.store)
         for lease_id, key in self.store.lease_attachments():
             self.book.attach(lease_id, key)
 
@@ -276,7 +291,7 @@ class StoreMachine(RuleBasedStateMachine):
         hanging = {(kv.lease, key) for key, kv in mirror.working.items() if kv.lease}
         assert set(store.lease_attachments()) == hanging
         assert {(lease_id, key) for lease_id, keys in self.book.keys.items() for key in keys} == hanging
-        store.index.check_invariants()
+        index_of(store).check_invariants()
 
     # -- helpers
 

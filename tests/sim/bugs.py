@@ -21,8 +21,7 @@ from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.faults import Faults
-from etcdkit.state.mvcc import reads as store_reads
-from etcdkit.state.mvcc.key_history import bound_after
+from etcdkit.state.mvcc.read_view import ReadView
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.schema import buckets, meta
@@ -143,9 +142,13 @@ def refuse_any_hole(self: Segment, position: int, behind: int) -> bool:
 # -- the state machine
 
 
-def ignore_deletion(store: Store, revision: int) -> bytes | None:
+def ignore_deletion(self: ReadView, request: Any) -> int:
     """A read of the current revision takes the newest records, also those of a deletion in progress."""
-    return None if revision == store.visible_revision else bound_after(revision)
+    revision = right_revision(self, request)
+    return max(revision, self.keyspace.index.revision) if revision == self.revision else revision
+
+
+right_revision = ReadView.revision_of
 
 
 def forget_an_event(self: Store, start_revision: int, end_revision: int, limit: int = 1000) -> Any:
@@ -217,6 +220,6 @@ BUGS: dict[str, Bug] = {
     "keys of v2 clients expire by each member's own clock": Bug(
         patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
     ),
-    "a read sees half of a deletion": Bug(patch=Patch(store_reads, "bound_of", ignore_deletion), first=45),
+    "a read sees half of a deletion": Bug(patch=Patch(ReadView, "revision_of", ignore_deletion), first=45),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
 } | SERVER_BUGS

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.membership.leader_view import PeerFetch
 from etcdkit.server.snapshot.scratch import ScratchFolder
-from etcdkit.state.mvcc.range_query import SLICE_KVS
+from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.transport.peer import PeerNetwork
 from etcdkit.transport.peer.receiver import Receiver
 

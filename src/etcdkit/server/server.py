@@ -275,6 +275,7 @@ class Server:
             random=environment.random,
             get_term=lambda: self.raft.term,
         )
+        self.state.applier.pause_slices_while(self.watches.has_unsent_revisions)
 
     def _build_parts(self, compactor: Compactor | None) -> None:
         environment, settings = self.environment, self.settings
@@ -421,7 +422,7 @@ class Server:
         if self.leases.waits_for_term and self.raft.applied_term == self.raft.term:
             self.leases.start_expiry()
         self.reads.serve_ready(applied_index)
-        if self.store.record_changes:
+        if self.store.is_watched:
             changes = self.store.take_changes()
             if changes:
                 self.watches.notify(changes)

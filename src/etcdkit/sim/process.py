@@ -36,8 +36,7 @@ from etcdkit.sim.server import ObservedServer
 from etcdkit.sim.wal import VirtualSnapshotter, VirtualWal
 from etcdkit.sim.watches import WatchStreams
 from etcdkit.state.apply.applier import Result
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.range_query import SLICE_KVS
+from etcdkit.state.mvcc.answer import SLICE_KVS, Answer
 from etcdkit.state.mvcc.validate import check_txn_request
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.v2store import V2Store

@@ -299,8 +299,8 @@ class Run:
 
     def _check_state(self, process: SimulatedProcess, model: Model) -> list[str]:
         store = process.server.store
-        store.holds.end_all()  # the run is over: no reader or watcher gets another turn
-        store.watch_hold = store.current_revision
+        store.end_read_holds()  # the run is over: no reader or watcher gets another turn
+        store.hold_for_watchers(store.current_revision)
         while not store.compact_step():
             continue
         process.server.raft._storage.check_invariants()

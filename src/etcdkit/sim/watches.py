@@ -80,7 +80,7 @@ class WatchStreams:
                         self._on_watch(self._streams[own_stream], rpc_pb2.WatchResponse.FromString(data))
         if watches.has_work and not self._is_step_due:
             self._is_step_due = True
-            seconds = SLICE_SECONDS if self._server.store.unsent_revisions else STEP_SECONDS_MAX
+            seconds = SLICE_SECONDS if self._server.watches.has_unsent_revisions() else STEP_SECONDS_MAX
             self._loop.call_later(seconds * self._rng.random(), self._step)
 
     def _step(self) -> None:

@@ -22,12 +22,11 @@ from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
 from etcdkit.server.requests.read_index import Read, ReadQueue
 from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.responses import Responses
-from etcdkit.server.requests.sliced_reads import SlicedReads, Steps
+from etcdkit.server.requests.sliced_reads import SlicedReads
 from etcdkit.server.requests.slow_reads import SlowReads
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.auth.checks import Permissions
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.range_query import SLICE_BYTES
+from etcdkit.state.mvcc.answer import SLICE_BYTES, Answer, Steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.txn_plan import TxnPlan
 from etcdkit.state.request import proposal as kinds
@@ -211,17 +210,31 @@ class Reads:
             if self._permissions.auth.is_enabled:
                 self._check_permissions(read)
             if read.kind == kinds.TXN:
-                answer = store.apply_small_txn(request)
-            elif not request.range_end:
-                return store.range(request)
-            else:
-                answer = None if store.is_large(request) else store.range_if_small(request)
-            if answer is None:
-                steps = store.range_steps(request) if read.kind == kinds.RANGE else store.txn_steps(request)
-                self._sliced.start(read.call_id, self._finish_large(steps, read))
-            return answer
+                return store.apply_small_txn(request) or self._start(read)
+            return self._start(read) if request.range_end else store.range(request)
         except Exception as error:
             return _to_refusal(error)
+
+    def _steps_of(self, read: Read) -> Steps[Answer]:
+        return (
+            self._store.range_steps(read.request) if read.kind == kinds.RANGE else self._store.txn_steps(read.request)
+        )
+
+    def _start(self, read: Read) -> Answer | None:
+        """Run the first slice of a read; return its answer if there is no second one."""
+        steps = self._steps_of(read)
+        try:
+            next(steps)
+        except StopIteration as done:
+            answer: Answer = done.value
+            return answer
+        if self._sliced.is_full:  # a read that waits must keep no values in memory, and hold no revision
+            steps.close()
+            steps = self._steps_of(read)
+        rest = self._finish_large(steps, read)
+        next(rest)
+        self._sliced.start(read.call_id, rest)
+        return None
 
     def _check_permissions(self, read: Read) -> None:
         auth_info = NO_AUTH_INFO if read.auth_info is None else read.auth_info
@@ -229,15 +242,18 @@ class Reads:
             raise InvalidAuthToken
         self._permissions.check_request(read.kind, read.request, auth_info)
 
-    def _finish_large(self, steps: Steps, read: Read) -> Steps:
-        """Run a large read, and log it if all its slices together took too long."""
+    def _finish_large(self, steps: Steps[Answer], read: Read) -> Steps[Answer]:
+        """Run the rest of a large read, and log it if all its slices together took too long."""
         began, auth_info = self._loop.time(), read.auth_info
         try:
+            yield  # `_start` runs it up to here, so that to close it closes `steps`
             result: Result = yield from steps
             if auth_info is not None and auth_info.revision and auth_info.revision != self._permissions.auth.revision:
                 result = AuthOldRevision()  # its permissions may have changed meanwhile
         except Exception as error:
             result = _to_refusal(error)
+        finally:
+            steps.close()
         seconds = self._loop.time() - began
         self._observe_range(read, result, seconds)
         if seconds > self._slow.slow_seconds:

@@ -8,14 +8,12 @@ many unread responses when a waiting read could start, the read is deferred.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base.errors import Canceled, EtcdError
 from etcdkit.state.apply.applier import Result
-from etcdkit.state.mvcc.answer import Answer
-
-Steps = Generator[None, None, Answer]
+from etcdkit.state.mvcc.answer import Answer, Steps
 
 # Reads in progress. More would not be faster, because one thread does all the work; with one, a long read would delay
 # all others.
@@ -46,11 +44,16 @@ class SlicedReads:
         self._is_wanted = is_wanted
         self._is_deferred = is_deferred
         self._is_step_due = False
-        self._reads: deque[tuple[int, Steps]] = deque()  # Invariant: at most READS_AT_ONCE_MAX.
-        self._waiting: deque[tuple[int, Steps]] = deque()  # Invariant: empty unless `_reads` is full.
+        self._reads: deque[tuple[int, Steps[Answer]]] = deque()  # Invariant: at most READS_AT_ONCE_MAX.
+        self._waiting: deque[tuple[int, Steps[Answer]]] = deque()  # Invariant: empty unless `_reads` is full.
 
-    def start(self, call_id: int, steps: Steps) -> None:
-        if len(self._reads) == READS_AT_ONCE_MAX:
+    @property
+    def is_full(self) -> bool:
+        """Whether the next read must wait."""
+        return len(self._reads) == READS_AT_ONCE_MAX
+
+    def start(self, call_id: int, steps: Steps[Answer]) -> None:
+        if self.is_full:
             self._waiting.append((call_id, steps))
             return
         self._reads.append((call_id, steps))
@@ -63,10 +66,12 @@ class SlicedReads:
 
     def take_all(self) -> list[int]:
         """Remove all unfinished reads and return their call ids: the member stops."""
-        call_ids = [call_id for call_id, _ in (*self._reads, *self._waiting)]
+        reads = [*self._reads, *self._waiting]
         self._reads.clear()
         self._waiting.clear()
-        return call_ids
+        for _, steps in reads:
+            steps.close()
+        return [call_id for call_id, _ in reads]
 
     def _step(self) -> None:
         self._is_step_due = False
@@ -89,7 +94,7 @@ class SlicedReads:
                 return
             steps.close()
 
-    def _take_slice(self, call_id: int, steps: Steps) -> Result | None:
+    def _take_slice(self, call_id: int, steps: Steps[Answer]) -> Result | None:
         """Return the answer or an error if the read has ended, else None."""
         if not self._is_wanted(call_id):
             steps.close()

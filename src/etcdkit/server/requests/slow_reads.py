@@ -16,8 +16,7 @@ from etcdkit.pb.rpc_pb2 import TxnResponse
 from etcdkit.server.requests.apply_times import ApplyTimes, answer_size
 from etcdkit.server.requests.read_index import Read
 from etcdkit.state.apply.applier import Result
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.range_query import SLICE_BYTES
+from etcdkit.state.mvcc.answer import SLICE_BYTES, Answer
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.redacted_text import describe_request
 

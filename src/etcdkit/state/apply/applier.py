@@ -12,8 +12,8 @@ Rules
   * An effect and the consistent index that counts it reach the disk in one transaction (etcd issue 13766).
   * An entry that reads or deletes many keys takes several calls. Before the last one it writes nothing to the backend,
     and the consistent index does not count it: a crash, or a leader's snapshot, may come in between.
-  * Such entries and compactions wait while the events of a large revision are encoded. Otherwise watchers that are up
-    to date could lose previous values, or be canceled.
+  * Their further slices, and compactions, wait while the events of a large revision are encoded. Otherwise watchers
+    that are up to date could lose previous values, or be canceled.
 
 Upstream: server/etcdserver/apply.go.
 """
@@ -21,7 +21,7 @@ Upstream: server/etcdserver/apply.go.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from typing import Any
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoSpace
@@ -37,7 +37,7 @@ from etcdkit.state.auth import AuthStore
 from etcdkit.state.auth.checks import Permissions
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import ClusterMembership, MembershipChange
-from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.mvcc.answer import Answer, Steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
@@ -67,7 +67,7 @@ class _Unfinished:
 
     __slots__ = ("index", "request_id", "is_awaited", "steps")
 
-    def __init__(self, index: int, request_id: int, is_awaited: bool, steps: Generator[None, None, Answer]) -> None:
+    def __init__(self, index: int, request_id: int, is_awaited: bool, steps: Steps[Answer]) -> None:
         self.index = index
         self.request_id = request_id
         self.is_awaited = is_awaited
@@ -92,8 +92,8 @@ class Applier:
     ) -> None:
         """Without `auth` there are no tokens, so no client can log in. `wall_ns`: the clock for times in v2 nodes.
 
-        `is_awaited`: whether a client waits for the answer to a request id. If not, a long transaction does not read
-        its ranges.
+        `is_awaited`: whether a client waits for the answer to a request id. If not, a transaction in slices does not
+        read its ranges.
         """
         self._store = store
         self._lessor = lessor
@@ -111,9 +111,14 @@ class Applier:
         self.applied_method = ""
         self._unfinished: _Unfinished | None = None
         self.is_awaited: Callable[[int], bool] = is_awaited or _is_always_awaited
+        self._is_paused: Callable[[], bool] = lambda: False
         self.guarded = False  # an alarm is raised, or authentication is on: every request passes the guards
         self._is_corrupt = self._is_full = False  # the alarms
         self._refresh_guards()
+
+    def pause_slices_while(self, is_paused: Callable[[], bool]) -> None:
+        """`is_paused`: whether the events of a large revision are being encoded."""
+        self._is_paused = is_paused
 
     def restored(self, snapshot: Snapshot) -> None:
         """All other parts have the state of `snapshot`: continue after it."""
@@ -146,7 +151,7 @@ class Applier:
         None: it is not finished. Call again with the same entry, in another turn, before any other entry.
         """
         if self._unfinished is not None:
-            return self._go_on(self._unfinished, entry)
+            return self._resume(self._unfinished, entry)
         index = entry.index
         self._term = entry.term
         is_new = index > self._consistent_index
@@ -182,7 +187,7 @@ class Applier:
                 else:
                     result = self._dispatch(proposal.kind, proposal.request, proposal.auth_info, index)
                     if result is None:
-                        return self._go_on(self._begin(index, proposal), entry)
+                        return self._run_slice(self._begin(index, proposal), entry)
             except EtcdError as error:
                 result = error
         if is_new:
@@ -204,13 +209,14 @@ class Applier:
         self._unfinished = _Unfinished(index, proposal.request_id, is_awaited, steps)
         return self._unfinished
 
-    def _go_on(self, unfinished: _Unfinished, entry: Entry) -> tuple[int, Result | None] | None:
-        """Run the next slice of an entry."""
+    def _resume(self, unfinished: _Unfinished, entry: Entry) -> tuple[int, Result | None] | None:
+        """Run the next slice of an entry, unless it must wait."""
         if entry.index != unfinished.index:
             raise InvariantError(f"entry {entry.index} is to be applied while {unfinished.index} is not finished")
+        return None if self._is_paused() else self._run_slice(unfinished, entry)
+
+    def _run_slice(self, unfinished: _Unfinished, entry: Entry) -> tuple[int, Result | None] | None:
         self._term = self._backend.term  # of the last entry that is applied
-        if self._store.unsent_revisions:
-            return None
         result: Result | None = None
         try:
             next(unfinished.steps)
@@ -265,7 +271,7 @@ class Applier:
             return self._lessor.apply_checkpoint(request)
         if kind == kinds.COMPACTION:
             # In a later turn: first the watchers get the changes of this one.
-            return None if self._store.record_changes else self._store.apply_compaction(request)
+            return None if self._store.is_watched else self._store.apply_compaction(request)
         if kind == kinds.ALARM:
             return self._apply_alarm(request)
         if kind == kinds.RANGE:

@@ -48,8 +48,11 @@ class NotPrimary(EtcdError):
 class LeasedKeys(Protocol):
     """The store, as the lessor uses it."""
 
-    current_revision: int
-    is_deleting: bool
+    @property
+    def current_revision(self) -> int: ...
+
+    @property
+    def is_writing(self) -> bool: ...
 
     def lease_attachments(self) -> list[tuple[int, bytes]]:
         """Return (lease id, key) of all keys that are attached to a lease."""
@@ -269,8 +272,8 @@ class Lessor:
 
     @property
     def are_keys_changing(self) -> bool:
-        """Whether a deletion in progress may have detached a part of its keys: then leases must not list theirs."""
-        return self._store is not None and self._store.is_deleting
+        """Whether a write in progress may have changed the keys of leases: then leases must not list theirs."""
+        return self._store is not None and self._store.is_writing
 
     def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest, now: float) -> Answer:
         """Return how much time a lease has left; -1 if it does not exist. Raise NotPrimary."""

@@ -1,1 +1,1 @@
-"""The multi-version key-value store."""
+"""The multi-version key-value store. `store.py` has the map of this package."""

@@ -2,8 +2,8 @@
 
 The header has the cluster, the member and the term, which the state machine does not know: the API adds it in front.
 
-A large answer is a list of pieces, among them the values as they are stored: to join 8 MiB blocks the event loop for
-five milliseconds, mostly because the system must provide fresh memory.
+A response with large values is a list of pieces, among them the values as they are stored. To copy them would cost more
+than to send them piece by piece, mostly because the system must provide fresh memory.
 """
 
 from __future__ import annotations
@@ -12,9 +12,20 @@ from collections.abc import Generator
 from typing import Final, TypeVar
 
 Result = TypeVar("Result")
+# Work that yields between its slices.
+Steps = Generator[None, None, Result]
+# A serialized response without its header: whole, or in pieces.
+Content = bytes | list[bytes]
 
 # A larger message is not sent: gRPC's limit in etcd, math.MaxInt32.
 ANSWER_BYTES_MAX: Final = (1 << 31) - 1
+# Keys that one slice of a long transaction or deletion takes.
+SLICE_KVS: Final = 1000
+# Bytes that one slice reads or parses, in about a millisecond.
+SLICE_BYTES: Final = 512 * 1024
+# Pieces are joined if they have less than this in all, or if they are small: up to so many bytes on average.
+JOINED_BYTES: Final = 4096
+SMALL_PIECE_BYTES: Final = 512
 
 
 class Answer:
@@ -22,7 +33,7 @@ class Answer:
 
     __slots__ = ("revision", "content")
 
-    def __init__(self, revision: int, content: bytes | list[bytes]) -> None:
+    def __init__(self, revision: int, content: Content) -> None:
         self.revision = revision
         self.content = content
 
@@ -34,13 +45,29 @@ class Answer:
     @property
     def size(self) -> int:
         """How many bytes the body has."""
-        return len(self.content) if isinstance(self.content, bytes) else sum(map(len, self.content))
+        return size_of(self.content)
 
     def __repr__(self) -> str:
         return f"Answer(revision={self.revision}, body={self.body!r})"
 
 
-def run_steps(steps: Generator[None, None, Result]) -> Result:
+def size_of(content: Content) -> int:
+    if isinstance(content, bytes):
+        return len(content)
+    size = 0
+    for piece in content:
+        size += len(piece)
+    return size
+
+
+def pack(pieces: list[bytes]) -> Content:
+    """Return the pieces joined if that is cheaper than to send them one by one, and takes at most a few slices."""
+    size = size_of(pieces)
+    is_small = size < JOINED_BYTES or size <= min(SMALL_PIECE_BYTES * len(pieces), 4 * SLICE_BYTES)
+    return b"".join(pieces) if is_small else pieces
+
+
+def run_steps(steps: Steps[Result]) -> Result:
     """Run a sliced job to its end at once, and return its result."""
     while True:
         try:

@@ -7,7 +7,7 @@ from typing import Protocol
 NO_LEASE = 0
 
 
-class LeaseBook(Protocol):
+class LeaseAttachments(Protocol):
     """The lessor, as the store uses it."""
 
     def exists(self, lease_id: int) -> bool:

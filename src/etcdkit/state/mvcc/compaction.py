@@ -12,7 +12,7 @@ Rules
   * What a crash leaves in the backend is in the index again after the restart, and the next run removes it.
   * A step is bounded: a key with a million revisions takes many. The walk remembers its position. Keys that are added
     meanwhile have no records up to R.
-  * The walk waits while reads or watchers hold a revision below R (holds.py).
+  * The walk waits while reads or watchers hold a revision below R (keyspace.py).
   * A run keeps its R, so it ends however often compactions come. One more run finishes all that came meanwhile.
   * If compactions are hashed (compaction_hashes.py), nothing is removed before the hash is complete.
   * A tombstone of exactly R stays (3.5.16 and newer), so that a watcher from R still gets the deletion.
@@ -24,17 +24,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from heapq import heapify, heappop
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.state.mvcc.compaction_hashes import CompactionHashes
 from etcdkit.state.mvcc.key_history import RECORD_BYTES, bound_after, disk_key, main_of
+from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
-
-if TYPE_CHECKING:
-    from etcdkit.state.mvcc.store import Store
-
 
 # Records to delete are kept in groups of so many neighbouring revisions: packed, because then a million need 20 MB.
 GROUP_REVISIONS: Final = 64
@@ -45,21 +42,8 @@ WALK_KEYS: Final = 500
 class Compaction:
     """The compaction that is scheduled, or none."""
 
-    __slots__ = (
-        "_store",
-        "_revision",
-        "_requested",
-        "_bound",
-        "_next_key",
-        "_removed",
-        "_groups",
-        "is_running",
-        "is_walking",
-        "hashes",
-    )
-
-    def __init__(self, store: Store) -> None:
-        self._store = store
+    def __init__(self, keyspace: Keyspace, is_hashed: bool) -> None:
+        self._keyspace = keyspace
         self._revision = -1  # of this run
         self._requested = -1  # Invariant: at least `_revision`.
         self._bound = b""
@@ -69,12 +53,13 @@ class Compaction:
         self._groups: list[int] = []  # a heap of the groups' numbers, once the walk is over
         self.is_running = False
         self.is_walking = False  # otherwise it removes records from the backend
-        self.hashes = CompactionHashes(store)
+        self.hashes = CompactionHashes(keyspace, is_hashed)
 
-    def schedule(self, revision: int, previous: int) -> None:
-        """Store in the backend that compaction at `revision` is requested, after one at `previous`, and begin."""
-        self.hashes.schedule(revision, previous)
-        self._store.backend.put(META, SCHEDULED_COMPACT_REVISION, encode_revision(revision, 0))
+    def schedule(self, revision: int) -> None:
+        """Refuse reads below `revision`, store that in the backend, and begin."""
+        self.hashes.schedule(revision, self._keyspace.compact_revision)
+        self._keyspace.compact_revision = revision
+        self._keyspace.backend.put(META, SCHEDULED_COMPACT_REVISION, encode_revision(revision, 0))
         self._requested = revision
         if not self.is_running:
             self.resume(revision)
@@ -94,13 +79,13 @@ class Compaction:
             self.hashes.step()
         elif not self.is_walking:
             self._remove(batch)
-        elif self._revision <= min(self._store.holds.oldest, self._store.watch_hold):
+        elif self._revision <= self._keyspace.oldest_hold():
             self._walk(batch)
         return not self.is_running
 
     def _walk(self, batch: int) -> None:
         """Take the compacted records of the next keys out of the index."""
-        index, removed = self._store.index, self._removed
+        index, removed = self._keyspace.index, self._removed
         batch = left = min(batch, WALK_KEYS)
         keys = index.order.between(self._next_key, None, batch)
         for key in keys:
@@ -118,7 +103,7 @@ class Compaction:
 
     def _remove(self, batch: int) -> None:
         """Delete the oldest of the removed records from the backend."""
-        backend, left = self._store.backend, batch
+        backend, left = self._keyspace.backend, batch
         while self._groups and left:
             group = self._removed[self._groups[0]]
             records = bytes(group[: left * RECORD_BYTES])
@@ -128,7 +113,7 @@ class Compaction:
             del group[: len(records)]
             if not group:
                 del self._removed[heappop(self._groups)]
-        self._store.counters.compacted_keys += batch - left
+        self._keyspace.counters.compacted_keys += batch - left
         if not self._groups:
             backend.put(META, FINISHED_COMPACT_REVISION, encode_revision(self._revision, 0))
             self.is_running = False

@@ -18,15 +18,13 @@ Upstream: mvcc/hash.go, mvcc/kvstore_compaction.go.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Generator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_around_compaction
+from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.storage.backend.jobs import JobError
-
-if TYPE_CHECKING:
-    from etcdkit.state.mvcc.store import Store
 
 # Upstream's hashStorageMaxSize.
 KEPT_MAX: Final = 10
@@ -37,16 +35,17 @@ DUE_MAX: Final = KEPT_MAX
 class CompactionHashes:
     """The hashes of the last compactions of one store."""
 
-    __slots__ = ("_store", "_due", "_steps", "_kept")
+    __slots__ = ("_keyspace", "_is_enabled", "_due", "_steps", "_kept")
 
-    def __init__(self, store: Store) -> None:
-        self._store = store
+    def __init__(self, keyspace: Keyspace, is_enabled: bool) -> None:
+        self._is_enabled = is_enabled
+        self._keyspace = keyspace
         self._due: deque[tuple[int, int]] = deque()  # (revision, previous). Invariant: at most DUE_MAX, ascending.
-        self._steps: Generator[None, None, tuple[int, int]] | None = None  # of the oldest that is due
+        self._steps: Steps[tuple[int, int]] | None = None  # of the oldest that is due
         self._kept: deque[KvHash] = deque(maxlen=KEPT_MAX)  # Invariant: ascending.
 
     def schedule(self, revision: int, previous: int) -> None:
-        if self._store.are_compactions_hashed and len(self._due) < DUE_MAX:
+        if self._is_enabled and len(self._due) < DUE_MAX:
             self._due.append((revision, previous))
 
     @property
@@ -57,7 +56,7 @@ class CompactionHashes:
         """Run one slice of the oldest hash that is due."""
         revision, previous = self._due[0]
         if self._steps is None:
-            self._steps = hash_around_compaction(self._store, revision, previous, SLICE_RECORDS)
+            self._steps = hash_around_compaction(self._keyspace, revision, previous, SLICE_RECORDS)
         try:
             next(self._steps)
         except JobError:  # too many read transactions are open: this compaction has no hash, as after a restart
@@ -72,7 +71,7 @@ class CompactionHashes:
                     hash=after,
                     hash_revision=revision,
                     compact_revision=previous,
-                    revision=self._store.current_revision,
+                    revision=self._keyspace.current_revision,
                     other_hash=before,
                 )
             )
@@ -81,7 +80,7 @@ class CompactionHashes:
         """Return the hash of the compaction at `revision`, if it is kept."""
         for known in self._kept:
             if known.hash_revision == revision:
-                return replace(known, revision=self._store.current_revision)
+                return replace(known, revision=self._keyspace.current_revision)
         return None
 
     def list_newest_first(self) -> list[KvHash]:

@@ -17,21 +17,18 @@ Upstream: mvcc/hash.go, mvcc/kvstore.go.
 
 from __future__ import annotations
 
-from collections.abc import Generator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import google_crc32c
 
 from etcdkit.base.errors import Compacted, FutureRev
-from etcdkit.state.mvcc.key_history import bound_after
+from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.key_value import key_of
+from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.storage.backend.chunks import join_chunk
 from etcdkit.storage.schema.buckets import KEY, NAMES
 from etcdkit.storage.schema.revisions import encode_revision
-
-if TYPE_CHECKING:
-    from etcdkit.state.mvcc.store import Store
 
 # Records that one slice reads and hashes: about 4 ms.
 SLICE_RECORDS: Final = 6000
@@ -58,47 +55,41 @@ class KvHash:
         return value in (self.hash, self.other_hash)
 
 
-def hash_steps(store: Store, revision: int, slice_records: int) -> Generator[None, None, KvHash]:
+def hash_steps(keyspace: Keyspace, revision: int, slice_records: int) -> Steps[KvHash]:
     """Hash the history up to `revision` (0: now; negative: nothing, as etcd does), yielding between slices."""
-    known = store.compaction.hashes.find(revision)
-    if known is not None:
-        return known
-    current = store.current_revision
+    current = keyspace.current_revision
     asked = revision or current
-    compacted = store.compact_revision
+    compacted = keyspace.compact_revision
     if 0 < asked < compacted:
         raise Compacted
     if asked > current:
         raise FutureRev
-    value, other = yield from hash_around_compaction(store, max(asked, 0), compacted, slice_records)
-    store.check_not_compacted(compacted)  # a leader's snapshot may have replaced the history
+    value, other = yield from hash_around_compaction(keyspace, max(asked, 0), compacted, slice_records)
+    keyspace.check_not_compacted(compacted)  # a leader's snapshot may have replaced the history
     return KvHash(hash=value, hash_revision=asked, compact_revision=compacted, revision=current, other_hash=other)
 
 
 def hash_around_compaction(
-    store: Store, revision: int, compacted: int, slice_records: int
-) -> Generator[None, None, tuple[int, int]]:
+    keyspace: Keyspace, revision: int, compacted: int, slice_records: int
+) -> Steps[tuple[int, int]]:
     """Return the hash up to `revision` as etcd gives it before a compaction at that revision, and after one."""
     after = yield from _hash_history(
-        store, revision, compacted=compacted, live_at=revision, slice_records=slice_records
+        keyspace, revision, compacted=compacted, live_at=revision, slice_records=slice_records
     )
-    if compacted <= 0 or (yield from _exists_any(store, bound_after(revision))):
+    if compacted <= 0 or (yield from _exists_any(keyspace, revision)):
         return after, after
     before = yield from _hash_history(
-        store, revision, compacted=compacted, live_at=compacted, slice_records=slice_records
+        keyspace, revision, compacted=compacted, live_at=compacted, slice_records=slice_records
     )
     return before, after
 
 
-def _hash_history(
-    store: Store, revision: int, *, compacted: int, live_at: int, slice_records: int
-) -> Generator[None, None, int]:
+def _hash_history(keyspace: Keyspace, revision: int, *, compacted: int, live_at: int, slice_records: int) -> Steps[int]:
     """Return the hash up to `revision`. Of the records up to `compacted`, the puts in force at `live_at` count."""
     value = google_crc32c.value(NAMES[KEY])
-    live_bound = bound_after(live_at)
     newer_than_compacted = encode_revision(compacted + 1, 0)
     records = size = 0  # of this slice
-    view = store.backend.open_view()
+    view = keyspace.backend.open_view()
     try:
         for items in view.iterate(KEY, b"", encode_revision(revision + 1, 0), min(slice_records, CHUNK_RECORDS)):
             records += len(items) or CHUNK_RECORDS
@@ -107,7 +98,7 @@ def _hash_history(
                 items = [
                     item
                     for item in items
-                    if item[0] >= newer_than_compacted or _is_live(store, item[0], item[1], live_bound)
+                    if item[0] >= newer_than_compacted or keyspace.index.get(key_of(item[1]), live_at) == item[0]
                 ]
             data = join_chunk(items)
             value = google_crc32c.extend(value, data)
@@ -120,15 +111,10 @@ def _hash_history(
     return int(value)
 
 
-def _exists_any(store: Store, bound: bytes) -> Generator[None, None, bool]:
-    """Return whether any key exists below `bound`."""
-    for keys in store.index.walk(b"", None):
-        if store.index.find_records(keys, bound):
+def _exists_any(keyspace: Keyspace, revision: int) -> Steps[bool]:
+    """Return whether any key exists at `revision`."""
+    for keys in keyspace.index.walk(b"", None):
+        if keyspace.index.find_records(keys, revision):
             return True
         yield
     return False
-
-
-def _is_live(store: Store, record: bytes, stored: bytes, bound: bytes) -> bool:
-    """Return whether a put is in force below `bound`; a tombstone never is."""
-    return store.index.get_before(key_of(stored), bound) == record

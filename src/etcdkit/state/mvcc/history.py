@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdkit.state.mvcc.change import Change
+from etcdkit.state.mvcc.change import Change, changes_of
 from etcdkit.state.mvcc.key_history import main_of
-from etcdkit.state.mvcc.key_value import delete_event, key_of
 from etcdkit.storage.backend.bucket_store import BucketStore
 from etcdkit.storage.schema.buckets import KEY
-from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES, encode_revision
+from etcdkit.storage.schema.revisions import encode_revision
 
 
 def read_changes(backend: BucketStore, start: int, end: int, limit: int) -> tuple[list[Change], int]:
@@ -19,13 +18,13 @@ def read_changes(backend: BucketStore, start: int, end: int, limit: int) -> tupl
     first, last = encode_revision(max(start, 0), 0), encode_revision(end, 0)
     items = backend.scan(KEY, first, last, limit + 1)
     if len(items) <= limit:
-        return _changes(items), end
+        return changes_of(items), end
     # Cut before the last revision, which may be incomplete. If nothing is left, read this revision completely.
     torn = main_of(items[-1][0])
     whole = [item for item in items if main_of(item[0]) < torn]
     if whole:
-        return _changes(whole), torn
-    return _changes(backend.scan(KEY, encode_revision(torn, 0), encode_revision(torn + 1, 0))), torn + 1
+        return changes_of(whole), torn
+    return changes_of(backend.scan(KEY, encode_revision(torn, 0), encode_revision(torn + 1, 0))), torn + 1
 
 
 def find_change(backend: BucketStore, revision: int, sub_revision: int) -> tuple[bytes, bytes] | None:
@@ -46,23 +45,11 @@ def read_slices(backend: BucketStore, revision: int, count: int) -> Iterator[lis
         items.append(item)
         sub_revision += 1
         if len(items) == count:
-            yield _changes(items)
+            yield changes_of(items)
             items = []
-    yield _changes(items)
+    yield changes_of(items)
     # That was the end, or a gap that a compaction at this revision has left.
     start, end = encode_revision(revision, sub_revision), encode_revision(revision + 1, 0)
     while items := backend.scan(KEY, start, end, count):
-        yield _changes(items)
+        yield changes_of(items)
         start = items[-1][0] + b"\0"
-
-
-def _changes(items: list[tuple[bytes, bytes]]) -> list[Change]:
-    changes = []
-    for revision_key, stored in items:
-        main = main_of(revision_key)
-        key = key_of(stored)
-        if len(revision_key) == TOMBSTONE_BYTES:
-            changes.append(Change(key, delete_event(stored, main), True, main))
-        else:
-            changes.append(Change(key, stored, False, main))
-    return changes

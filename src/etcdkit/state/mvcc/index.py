@@ -10,6 +10,7 @@ that were `created` and `deleted` since then correct that number.
 Rules
   * order and histories hold the same keys; dead is a subset of them.
   * Records are added in ascending order, across all keys.
+  * Every read names its revision, and sees nothing newer: `bound_of` decides that.
 
 Upstream: mvcc/index.go.
 """
@@ -27,6 +28,7 @@ from etcdkit.state.mvcc.key_history import (
     RECORD_BYTES,
     TOMBSTONE,
     History,
+    bound_after,
     main_of,
     pack_head,
     pack_head_into,
@@ -35,6 +37,8 @@ from etcdkit.state.mvcc.key_history import (
 from etcdkit.state.mvcc.key_order import KeyOrder
 from etcdkit.state.mvcc.recent_keys import RecentKeys
 
+# Higher than every revision, and small enough to be a machine integer in compiled code.
+NEWEST: Final = 1 << 60
 # Keys that a walk reads from `order` at a time.
 WALK_KEYS: Final = 1000
 # One key of a walk costs as much as a look at so many recent keys.
@@ -63,7 +67,7 @@ def shard_of(shards: list[dict[bytes, Value]], key: bytes) -> dict[bytes, Value]
 class Index:
     """key -> revisions."""
 
-    __slots__ = ("histories", "order", "dead", "created", "deleted")
+    __slots__ = ("histories", "order", "dead", "created", "deleted", "revision")
 
     def __init__(self) -> None:
         self.histories: list[Shard] = make_shards()
@@ -71,6 +75,7 @@ class Index:
         self.dead = KeyOrder()
         self.created = RecentKeys()
         self.deleted = RecentKeys()
+        self.revision = 0  # Invariant: no record has a higher main revision.
 
     def __len__(self) -> int:
         """Return how many keys exist now."""
@@ -80,6 +85,7 @@ class Index:
 
     def put(self, key: bytes, record: bytes, main: int) -> tuple[int, int]:
         """Add a put of main revision `main`; return (created, version) of the key from now on."""
+        self.revision = main
         histories = shard_of(self.histories, key)
         history = histories.get(key)
         if history is None:
@@ -114,23 +120,25 @@ class Index:
             raise InvariantError(f"deleting {key!r}, which is deleted already")
         history += record
         self.dead.add(key)
-        self.deleted.add(key, main_of(record))
+        self.revision = main_of(record)
+        self.deleted.add(key, self.revision)
 
     # -- reading
 
-    def get(self, key: bytes) -> bytes | None:
-        """Return the record of the newest put; None if the key does not exist."""
-        history = shard_of(self.histories, key).get(key)
+    def bound_of(self, revision: int) -> bytes | None:
+        """Return the bound below which a read at `revision` sees records; None if it sees all, and needs no search."""
+        return None if revision >= self.revision else bound_after(revision)
+
+    def get(self, key: bytes, revision: int = NEWEST) -> bytes | None:
+        """Return the record of the put in force at `revision`; None if the key did not exist then."""
+        history, bound = shard_of(self.histories, key).get(key), self.bound_of(revision)
+        if history is not None and bound is not None:
+            return key_history.find_before(history, bound)
         if history is None or type(history) is bytes:
             return history
         if history[LAST_KIND] == TOMBSTONE:
             return None
         return bytes(history[-RECORD_BYTES:])
-
-    def get_before(self, key: bytes, bound: bytes) -> bytes | None:
-        """Return the put in force below `bound`."""
-        history = shard_of(self.histories, key).get(key)
-        return None if history is None else key_history.find_before(history, bound)
 
     def history_of(self, key: bytes) -> History:
         """Return the history of a key that is known."""
@@ -140,16 +148,16 @@ class Index:
         """Return whether a key that is known does not exist now."""
         return key_history.is_deleted(shard_of(self.histories, key)[key])
 
-    def created_and_version(self, key: bytes) -> tuple[int, int] | None:
-        """Return the creation revision and the version of a key; None if it does not exist now."""
-        history = shard_of(self.histories, key).get(key)
+    def created_and_version(self, key: bytes, revision: int = NEWEST) -> tuple[int, int] | None:
+        """Return the creation revision and the version of a key; None if it does not exist, or `revision` is old."""
+        history = shard_of(self.histories, key).get(key) if self.bound_of(revision) is None else None
         if history is None or key_history.is_deleted(history):
             return None
         return key_history.created_and_version(history)
 
-    def find_records(self, keys: list[bytes], bound: bytes | None) -> list[bytes]:
-        """Return the records in force of those `keys` that exist, in the given order; bound None: now."""
-        histories = self.histories
+    def find_records(self, keys: list[bytes], revision: int) -> list[bytes]:
+        """Return the records in force at `revision` of those `keys` that existed then, in the given order."""
+        histories, bound = self.histories, self.bound_of(revision)
         found = []
         if bound is None:
             newest = [shard_of(histories, key)[key] for key in keys]
@@ -167,23 +175,14 @@ class Index:
                 found.append(record)
         return found
 
-    def keys_between(self, start: bytes, end: bytes | None, limit: int = 0) -> list[bytes]:
-        """Return the keys that exist now in [start, end)."""
-        if not len(self.dead):
-            return self.order.between(start, end, limit)
-        found: list[bytes] = []
-        for keys in self.walk(start, end):
-            found += [key for key in keys if not self.is_deleted(key)]
-            if limit and len(found) >= limit:
-                return found[:limit]
-        return found
-
     def count(self, start: bytes, end: bytes | None) -> int:
         """Return how many keys exist now in [start, end), without a walk."""
         return self.order.count(start, end) - self.dead.count(start, end)
 
-    def find_count_at(self, start: bytes, end: bytes | None, revision: int) -> int | None:
+    def find_count(self, start: bytes, end: bytes | None, revision: int) -> int | None:
         """Return how many keys existed in [start, end) at `revision`; None if a walk is needed, or faster."""
+        if self.bound_of(revision) is None:
+            return self.count(start, end)
         limit = WALK_COST * self.count_all(start, end)
         created = self.created.count_after(revision, start, end, limit)
         deleted = self.deleted.count_after(revision, start, end, limit)
@@ -222,13 +221,14 @@ class Index:
     def load(self, histories: list[Shard], dead: list[list[bytes]], revision: int) -> None:
         """Take over what was read from disk: `dead` has the deleted keys of each shard, `revision` is the newest."""
         self.created, self.deleted = RecentKeys(revision), RecentKeys(revision)
-        self.histories = histories
+        self.histories, self.revision = histories, revision
         self.order = KeyOrder(histories)
         self.dead = KeyOrder(dead)
 
     def swap(self, other: Index) -> None:
         """Exchange the content with another index. Walks in progress continue in the new content."""
         self.histories, other.histories = other.histories, self.histories
+        self.revision, other.revision = other.revision, self.revision
         self.order, other.order = other.order, self.order
         self.dead, other.dead = other.dead, self.dead
         self.created, other.created = other.created, self.created

@@ -6,18 +6,19 @@ agrees with Go members only if the bytes are equal.
 
 from __future__ import annotations
 
-from itertools import repeat
 from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.varint import LAST_GROUPS, MORE_GROUPS, decode_varint, encode_varint
 from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.state.mvcc import tags
+from etcdkit.state.mvcc.answer import pack
 
-_MOD_REVISION_TAG: Final = b"\x18"
 # Cached prefixes (tag and length) of fields that are written often: a range's kvs, keys and values.
-KVS_PREFIX: Final = [b"\x12" + encode_varint(size) for size in range(1 << 14)]
-_KEY_PREFIX: Final = [b"\x0a" + encode_varint(size) for size in range(1 << 8)]
-_VALUE_PREFIX: Final = [b"\x2a" + encode_varint(size) for size in range(1 << 12)]
+_KVS_PREFIX: Final = [tags.RANGE_KVS + encode_varint(size) for size in range(1 << 14)]
+_KEY_PREFIX: Final = [tags.KV_KEY + encode_varint(size) for size in range(1 << 8)]
+_VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(1 << 12)]
+_KEY_TAG: Final = tags.KV_KEY[0]
 
 
 def encode_revision_varint(revision: int) -> bytes:
@@ -35,20 +36,20 @@ def encode_key_value(key: bytes, created: int, modified: int, version: int, valu
     value_size = len(value)
     modified_varint = encode_revision_varint(modified)
     parts = [
-        _KEY_PREFIX[key_size] if key_size < 256 else b"\x0a" + encode_varint(key_size),
+        _KEY_PREFIX[key_size] if key_size < 256 else field_prefix(tags.KV_KEY, key_size),
         key,
-        b"\x10",
+        tags.KV_CREATE_REVISION,
         modified_varint if created == modified else encode_revision_varint(created),
-        b"\x18",
+        tags.KV_MOD_REVISION,
         modified_varint,
-        b"\x20",
+        tags.KV_VERSION,
         LAST_GROUPS[version] if version < 16384 else encode_varint(version),
     ]
     if value_size:
-        parts.append(_VALUE_PREFIX[value_size] if value_size < 4096 else b"\x2a" + encode_varint(value_size))
+        parts.append(_VALUE_PREFIX[value_size] if value_size < 4096 else field_prefix(tags.KV_VALUE, value_size))
         parts.append(value)
     if lease_id:
-        parts.append(b"\x30" + encode_varint(lease_id))
+        parts.append(tags.KV_LEASE + encode_varint(lease_id))
     return b"".join(parts)
 
 
@@ -57,17 +58,17 @@ def encode_tombstone(key: bytes) -> bytes:
     size = len(key)
     if not size:
         return b""
-    return (_KEY_PREFIX[size] if size < 256 else b"\x0a" + encode_varint(size)) + key
+    return (_KEY_PREFIX[size] if size < 256 else field_prefix(tags.KV_KEY, size)) + key
 
 
 def delete_event(stored: bytes, revision: int) -> bytes:
     """Return the KeyValue of a deletion's event, made from the stored one."""
-    return stored + _MOD_REVISION_TAG + encode_revision_varint(revision)
+    return stored + tags.KV_MOD_REVISION + encode_revision_varint(revision)
 
 
 def key_of(stored: bytes) -> bytes:
     """Return the key of a stored KeyValue. Raise StorageError if it has none."""
-    if len(stored) > 1 and stored[0] == 0x0A:
+    if len(stored) > 1 and stored[0] == _KEY_TAG:
         size = stored[1]
         if size < 128:
             return stored[2 : 2 + size]
@@ -93,29 +94,20 @@ def without_value(stored: bytes) -> bytes:
     return kv.SerializeToString()
 
 
-def join_kvs(stored: list[bytes], tail: bytes = b"") -> bytes:
-    """Return KeyValues as field 2 of a RangeResponse."""
-    sizes = list(map(len, stored))
-    return _join(stored, sizes, max(sizes), tail) if sizes else tail
+def kvs_prefix(size: int) -> bytes:
+    """Return the bytes before a KeyValue in a RangeResponse."""
+    return _KVS_PREFIX[size] if size < 16384 else field_prefix(tags.RANGE_KVS, size)
 
 
-def join_few_kvs(stored: list[bytes], tail: bytes, bytes_max: int) -> bytes | None:
-    """Do the same; return None if the KeyValues have more than `bytes_max`."""
-    sizes = list(map(len, stored))
-    if not sizes:
-        return tail
-    largest = max(sizes)
-    if largest * len(sizes) > bytes_max and sum(sizes) > bytes_max:
-        return None
-    return _join(stored, sizes, largest, tail)
-
-
-def _join(stored: list[bytes], sizes: list[int], largest: int, tail: bytes) -> bytes:
-    # Prefix, KeyValue, prefix, KeyValue ..., tail; filled by slices, without an object per pair.
-    parts = [tail] * (2 * len(stored) + 1)
-    if largest < len(KVS_PREFIX):
-        parts[0:-1:2] = map(KVS_PREFIX.__getitem__, sizes)
+def add_kvs(pieces: list[bytes], tag: bytes, stored: list[bytes]) -> None:
+    """Add KeyValues to the pieces of a response, as its field `tag`. Large ones are not copied."""
+    is_range = tag == tags.RANGE_KVS
+    parts: list[bytes] = []
+    for kv in stored:
+        parts.append(kvs_prefix(len(kv)) if is_range else field_prefix(tag, len(kv)))
+        parts.append(kv)
+    packed = pack(parts)
+    if isinstance(packed, bytes):
+        pieces.append(packed)
     else:
-        parts[0:-1:2] = map(field_prefix, repeat(b"\x12"), sizes)
-    parts[1::2] = stored
-    return b"".join(parts)
+        pieces += packed

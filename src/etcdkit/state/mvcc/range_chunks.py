@@ -18,16 +18,15 @@ Upstream: EtcdServer.rangeStream, of 3.7.
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.key_value import join_kvs, without_value
+from etcdkit.state.mvcc.key_value import add_kvs, without_value
 from etcdkit.state.mvcc.range_query import encode_tail
-from etcdkit.state.mvcc.reads import begin, count_steps, read_records, walk_records
-
-if TYPE_CHECKING:
-    from etcdkit.state.mvcc.store import Store
+from etcdkit.state.mvcc.read_view import ReadView
+from etcdkit.state.mvcc.store import Store
+from etcdkit.state.mvcc.tags import RANGE_KVS
 
 ChunkSteps = Generator[bytes | None, None, Answer]
 
@@ -43,25 +42,23 @@ GROUP_RECORDS_MAX: Final = 16
 
 def chunk_steps(store: Store, request: RangeRequest) -> ChunkSteps:
     """Answer a range that is neither sorted nor filtered, chunk by chunk. Raise FutureRev or Compacted."""
-    current = store.visible_revision
-    revision = begin(store, request)
-    if request.count_only:
-        count = yield from count_steps(store, request, revision, STEP_KEYS)
-        return Answer(current, encode_tail(count, False))
-    last, count, more = yield from _kv_steps(store, request, revision)
-    if more:
-        count = yield from count_steps(store, request, revision, STEP_KEYS)
-    return Answer(current, last + encode_tail(count, more))
+    view = store.open_view(STEP_KEYS)
+    revision = view.revision_of(request)
+    store.counters.ranges += 1
+    last, count, more = (b"", 0, False) if request.count_only else (yield from _kv_steps(view, request, revision))
+    if more or request.count_only:
+        count = yield from view.count_steps(request.key, request.range_end, revision)
+    return Answer(view.revision, last + encode_tail(count, more))
 
 
 def _kv_steps(
-    store: Store, request: RangeRequest, revision: int
+    view: ReadView, request: RangeRequest, revision: int
 ) -> Generator[bytes | None, None, tuple[bytes, int, bool]]:
     """Return the last chunk, the number of KeyValues in all chunks, and whether the limit cut off others."""
     limit = max(request.limit, 0)
     sent = 0
     chunk = b""  # kept until another one follows: the last chunk is returned, not yielded
-    for found in walk_records(store, request.key, request.range_end, revision, STEP_KEYS):
+    for found in view.walk(request.key, request.range_end, revision, STEP_KEYS):
         if not found:
             yield None
         at = 0
@@ -71,23 +68,24 @@ def _kv_steps(
             if chunk:
                 taken_out, chunk = [chunk], b""
                 yield taken_out.pop()  # no reference stays here: the caller can free it
-            store.check_not_compacted(revision)
             wanted = min(len(found), at + limit - sent) if limit else len(found)
-            chunk, taken = _read_chunk(store, found[at:wanted], keys_only=request.keys_only)
+            chunk, taken = _read_chunk(view, found[at:wanted], revision, keys_only=request.keys_only)
             at += taken
             sent += taken
     return chunk, sent, False
 
 
-def _read_chunk(store: Store, records: list[bytes], *, keys_only: bool) -> tuple[bytes, int]:
+def _read_chunk(view: ReadView, records: list[bytes], revision: int, *, keys_only: bool) -> tuple[bytes, int]:
     """Return one chunk of the first of `records`, and how many of them it holds."""
     kvs: list[bytes] = []
     size, group = 0, 1
     while len(kvs) < len(records) and size < CHUNK_BYTES:
-        for kv in read_records(store, records[len(kvs) : len(kvs) + group]):
+        for kv in view.read_some(records[len(kvs) : len(kvs) + group], revision):
             if size >= CHUNK_BYTES:
                 break
             kvs.append(without_value(kv) if keys_only else kv)
             size += len(kv)
         group = min(2 * group, GROUP_RECORDS_MAX)
-    return join_kvs(kvs), len(kvs)
+    pieces: list[bytes] = []
+    add_kvs(pieces, RANGE_KVS, kvs)
+    return b"".join(pieces), len(kvs)

@@ -1,67 +1,46 @@
 """Transactions: choose the operations, check them, then execute them.
 
     choose   every compare, nested ones too, is made against the state before the transaction; this gives one flat list
-             of steps: the operations to execute, with marks where a nested transaction begins and ends
+             of operations, with marks where a nested transaction begins and ends
     check    everything that could fail: first all puts, then all ranges, as etcd does. Nothing is written yet
-    do       in order; each operation sees the ones before it. Nothing can fail any more
+    execute  in order; each operation sees the ones before it. A transaction that writes cannot fail any more
 
-A read at a compacted or future revision therefore fails before any write (etcd issue 18667). All writes share one main
-revision. There is no recursion, because the client decides the depth.
+A transaction gets a read view if it has only ranges, and a write transaction otherwise. There is no recursion, because
+the client decides the depth. `apply_small` is the fast path for single keys; `txn_steps` can do everything.
 
-If a transaction has many keys, txn_steps.py does all reads, in slices, and then calls `finish`.
+Equal ranges, with no write of their keys in between, are read once, and share their bytes in the response. Once the
+response exceeds ANSWER_BYTES_MAX, no more ranges are read.
 
-Upstream: etcdserver/apply.go, applierV3backend.Txn.
+Upstream: etcdserver/apply.go, applierV3backend.Txn, which blocks everything else until it is done.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import Final
 
-from etcdkit.base.errors import Compacted, FutureRev, KeyNotFound, LeaseNotFound
 from etcdkit.base.varint import encode_varint
-from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.compare import TooManyKeys, holds
-from etcdkit.state.mvcc.deletion import Deletion
-from etcdkit.state.mvcc.key_value import encode_revision_varint
-from etcdkit.state.mvcc.range_query import SLICE_BYTES
-from etcdkit.state.mvcc.reads import count_seen, end_of
-from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, PUT, RANGE, TXN, Op, TxnPlan, read_all
+from etcdkit.pb.rpc_pb2 import Compare, RangeRequest
+from etcdkit.state.mvcc import tags
+from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, Answer, Content, Steps, pack, size_of
+from etcdkit.state.mvcc.compare import holds_for, holds_steps
+from etcdkit.state.mvcc.key_value import encode_revision_varint, field_prefix
+from etcdkit.state.mvcc.read_view import ReadView
+from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, NOTHING, PUT, RANGE, TXN, Op, TxnPlan
+from etcdkit.state.mvcc.write_txn import SlicedWriteTxn, WriteTxn
 
-if TYPE_CHECKING:
-    from etcdkit.state.mvcc.store import Store
-
-# Marks among the steps, beside the kinds of operations: where a nested transaction begins (with its outcome) and ends.
+# Marks among the operations: where a nested transaction begins (with its outcome) and ends.
 _BEGIN: Final = 5
 _END: Final = 6
-
-_RESPONSE_TAGS: Final = {RANGE: b"\x0a", PUT: b"\x12", DELETE_RANGE: b"\x1a", TXN: b"\x22"}
-# The bytes of a nested header before its revision, by the length of the revision.
-_HEADER_PREFIXES: Final = [b"\x0a" + bytes((size + 1,)) + b"\x18" for size in range(11)]
-_SUCCEEDED: Final = b"\x10\x01"
-# A nested response has a header, with nothing in it.
-_EMPTY_HEADER: Final = b"\x0a\x00"
 _END_OP: Final = Op(_END, None)
+# Each write looks at all ranges whose response may be shared. This is etcd's default of --max-txn-ops.
+SHARED_RANGES_MAX: Final = 128
 
-
-def apply_small(store: Store, request: TxnRequest | TxnPlan) -> Answer | None:
-    """Carry out a transaction that passed check_txn_request. If it has too many keys, do nothing and return None."""
-    plan = request if isinstance(request, TxnPlan) else read_all(request)
-    try:
-        succeeded, steps = choose(store, plan, None)
-    except TooManyKeys:
-        return None
-    if check(store, steps, store.current_revision) > store.txn_keys_at_once:
-        return None
-    return finish(store, succeeded, steps, None)
-
-
-def answer_reads(revision: int, succeeded: bool, contents: list[bytes | list[bytes]]) -> Answer:
-    """Return the answer of a transaction that has only ranges, read at `revision`."""
-    parts = [_SUCCEEDED] if succeeded else []
-    for content in contents:
-        _add_response(parts, RANGE, revision, content)
-    return Answer(revision, _join_small(parts))
+_OP_TAGS: Final = {RANGE: tags.OP_RANGE, PUT: tags.OP_PUT, DELETE_RANGE: tags.OP_DELETE_RANGE, TXN: tags.OP_TXN}
+# The bytes of an operation's header before its revision, by the length of the revision.
+_HEADER_PREFIXES: Final = [field_prefix(tags.HEADER, size + 1) + tags.HEADER_REVISION for size in range(11)]
+_SUCCEEDED: Final = tags.TXN_SUCCEEDED + encode_varint(True)
+# A nested response has a header, with nothing in it.
+_EMPTY_HEADER: Final = field_prefix(tags.HEADER, 0)
 
 
 def is_txn_readonly(plan: TxnPlan) -> bool:
@@ -78,158 +57,159 @@ def is_txn_serializable(plan: TxnPlan) -> bool:
     return all(op.request.serializable for branch in (plan.success, plan.failure) for op in branch)
 
 
-# -- choose
-
-
-def choose(store: Store, plan: TxnPlan, outcomes: dict[TxnPlan, bool] | None) -> tuple[bool, list[Op]]:
-    """Return the outcome of the top-level compares, and the steps that follow from all compares.
-
-    `outcomes`: those of the compares, if they are known. Otherwise raise TooManyKeys if they have many keys.
-    """
-    succeeded = _all_hold(store, plan.compares) if outcomes is None else outcomes[plan]
-    branch = plan.success if succeeded else plan.failure
-    return succeeded, branch if plan.is_flat else _flatten(store, branch, outcomes)
-
-
-def _flatten(store: Store, branch: list[Op], outcomes: dict[TxnPlan, bool] | None) -> list[Op]:
-    steps: list[Op] = []
-    stack = [iter(branch)]
-    while stack:
-        for op in stack[-1]:
-            if op.kind != TXN:
-                steps.append(op)
-                continue
-            plan = op.request
-            succeeded = _all_hold(store, plan.compares) if outcomes is None else outcomes[plan]
-            steps.append(Op(_BEGIN, succeeded))
-            stack.append(iter(plan.success if succeeded else plan.failure))
+def apply_small(view: ReadView, plan: TxnPlan) -> Answer | None:
+    """Carry out a transaction. If it meets a `range_end` or a nested one, do nothing and return None."""
+    succeeded = True
+    for compare in plan.compares:
+        if compare.range_end:
+            return None
+        if not holds_for(view, compare, view.find(compare.key)):
+            succeeded = False
             break
-        else:
-            stack.pop()
-            if stack:
-                steps.append(_END_OP)
-    return steps
+    ops = plan.success if succeeded else plan.failure
+    for op in ops:
+        if op.kind != PUT and (op.kind == TXN or op.kind == NOTHING or op.request.range_end):
+            return None
+    _check(view, ops)
+    parts = [_SUCCEEDED] if succeeded else []
+    for op in ops:
+        content = _execute(view, op)
+        _add_response(parts, op.kind, view.revision, content)
+    return _end(view, ops, parts)
 
 
-def _all_hold(store: Store, compares: list[Compare]) -> bool:
-    for compare in compares:
-        if not holds(compare, store.index, store.backend, store.txn_keys_at_once):
-            return False
-    return True
-
-
-# -- check
-
-
-def check(store: Store, steps: list[Op], revision: int) -> int:
-    """Raise EtcdError if a step would fail, `revision` being the newest; return how many keys the steps look at."""
-    is_all_puts = True
-    for op in steps:
-        if op.kind == PUT:
-            _check_put(store, op.request)
-        else:
-            is_all_puts = False
-    if is_all_puts:
-        return 0
-    seen = 0
-    for op in steps:
-        if op.kind == RANGE:
-            if op.request.revision:
-                _check_range(store, op.request, revision)
-            if op.request.range_end:
-                seen += count_seen(store, op.request)
-        elif op.kind == DELETE_RANGE and op.request.range_end:
-            seen += store.index.count_all(op.request.key, end_of(op.request.range_end))
-    return seen
-
-
-def _check_put(store: Store, request: PutRequest) -> None:
-    if (request.ignore_value or request.ignore_lease) and store.index.get(request.key) is None:
-        raise KeyNotFound
-    if request.lease and not store.lessor.exists(request.lease):
-        raise LeaseNotFound
-
-
-def _check_range(store: Store, request: RangeRequest, revision: int) -> None:
-    if request.revision > revision:
-        raise FutureRev
-    if request.revision < store.compact_revision:
-        raise Compacted
-
-
-# -- do
-
-
-def finish(store: Store, succeeded: bool, steps: list[Op], found: list[Any] | None) -> Answer:
-    """Execute the steps, and end the revision. `found`: what ranges and deletes find, in order, if it is known."""
-    if len(steps) > 1:
-        store.counters.txns += 1
-    parts: list[bytes] = [_SUCCEEDED] if succeeded else []
-    outer: list[list[bytes]] = []
-    is_joined = found is None
-    at = 0  # in `found`
-    for op in steps:
-        kind = op.kind
-        if kind == PUT:
-            body = store.execute_put(op.request)
-            parts.append(_open_response(PUT, store.visible_revision, len(body)) + body)
-        elif kind == RANGE:
-            if found is None:
-                content = store.range(op.request).content
-                is_joined = is_joined and isinstance(content, bytes)
-            else:
-                content = found[at]
-                at += 1
-            _add_response(parts, RANGE, store.visible_revision, content)
-        elif kind == DELETE_RANGE:
-            if found is None:
-                content = store.execute_delete_range(op.request)
-            else:
-                content = _finish_delete(store, op.request, found[at])
-                at += 1
-            _add_response(parts, DELETE_RANGE, store.visible_revision, content)
-        elif kind == _BEGIN:
-            outer.append(parts)
-            parts = [_EMPTY_HEADER, _SUCCEEDED] if op.request else [_EMPTY_HEADER]
+def txn_steps(view: ReadView, plan: TxnPlan, is_awaited: bool) -> Steps[Answer]:
+    """Carry out any transaction, yielding between slices. Its ranges are not read unless the response `is_awaited`."""
+    # The first slice is short, because the raft loop applies any number of small entries in one turn.
+    view.spend(view.slice_kvs - view.slice_kvs // 10, 0)
+    begin, *ops, _ = yield from _choose_steps(view, plan)
+    _check(view, ops)
+    levels = [[_SUCCEEDED] if begin.request else []]  # the response so far, and those of the open nested transactions
+    shared: dict[bytes, tuple[RangeRequest, Content]] = {}
+    range_bytes = 0
+    for op in ops:
+        view.spend(1, 0)
+        if view.is_slice_full():
+            yield
+        kind, request = op.kind, op.request
+        content: Content = b""
+        if kind == _BEGIN:
+            levels.append([_EMPTY_HEADER, _SUCCEEDED] if request else [_EMPTY_HEADER])
         elif kind == _END:
-            nested = parts
-            parts = outer.pop()
-            parts.append(_open_field(TXN, sum(map(len, nested))))
-            parts += nested
+            nested = levels.pop()
+            levels[-1] += [_open_field(TXN, size_of(nested)), *nested]
+        elif kind == NOTHING:
+            levels[-1].append(field_prefix(tags.TXN_RESPONSES, 0))
         else:
-            parts.append(b"\x1a\x00")
-    return Answer(store.finish_revision(), b"".join(parts) if is_joined else _join_small(parts))
+            if kind != RANGE:
+                content = yield from _write_steps(view, op, shared)
+            elif is_awaited and range_bytes <= ANSWER_BYTES_MAX:
+                content = yield from _range_steps(view, request, shared)
+                range_bytes += size_of(content)
+            _add_response(levels[-1], kind, view.revision, content)
+    return _end(view, ops, levels[0])
 
 
-def _finish_delete(store: Store, request: DeleteRangeRequest, found: Deletion | list[bytes]) -> bytes | list[bytes]:
-    if isinstance(found, list):
-        return store.delete_found(request, found)
-    store.counters.deletes += 1
-    return found.write()
+def _choose_steps(view: ReadView, root: TxnPlan) -> Steps[list[Op]]:
+    """Return the operations that follow from all compares, between the marks of the outermost transaction."""
+    outcomes: dict[bytes, bool] = {}  # of ranges: equal ones are walked once
+    chosen: list[Op] = []
+    pending = [Op(TXN, root)]
+    while pending:
+        op = pending.pop()
+        if op.kind != TXN:
+            chosen.append(op)
+            continue
+        plan: TxnPlan = op.request
+        succeeded = True
+        for compare in plan.compares:
+            view.spend(1, 0)
+            if view.is_slice_full():
+                yield
+            succeeded = yield from _compare_steps(view, compare, outcomes)
+            if not succeeded:
+                break
+        chosen.append(Op(_BEGIN, succeeded))
+        pending.append(_END_OP)
+        pending += (plan.success if succeeded else plan.failure)[::-1]
+    return chosen
 
 
-def _join_small(parts: list[bytes]) -> bytes | list[bytes]:
-    return b"".join(parts) if sum(map(len, parts)) <= SLICE_BYTES else parts
+def _compare_steps(view: ReadView, compare: Compare, outcomes: dict[bytes, bool]) -> Steps[bool]:
+    if not compare.range_end:
+        return holds_for(view, compare, view.find(compare.key))
+    name = compare.SerializeToString()
+    if name not in outcomes:
+        outcomes[name] = yield from holds_steps(view, compare)
+    return outcomes[name]
 
 
-def _add_response(parts: list[bytes], kind: int, revision: int, content: bytes | list[bytes]) -> None:
-    """Add an operation's response. Its content is not copied: ranges that are equal share it."""
-    if isinstance(content, bytes):
-        parts.append(_open_response(kind, revision, len(content)))
-        parts.append(content)
-    else:
-        parts.append(_open_response(kind, revision, sum(map(len, content))))
-        parts += content
+def _check(view: ReadView, ops: list[Op]) -> None:
+    """Raise EtcdError if an operation would fail."""
+    for op in ops:
+        if op.kind == PUT:
+            assert isinstance(view, WriteTxn)
+            view.check_put(op.request)
+    for op in ops:
+        if op.kind == RANGE and op.request.revision:
+            view.check_revision(op.request.revision)
 
 
-def _open_response(kind: int, revision: int, size: int) -> bytes:
-    """Return the bytes before `size` bytes of a response: the prefixes of its fields, and its header."""
+def _execute(view: ReadView, op: Op) -> Content:
+    """Execute an operation on one key."""
+    if op.kind == RANGE:
+        return view.range(op.request)
+    assert isinstance(view, WriteTxn)
+    return view.apply_put(op.request) if op.kind == PUT else view.apply_delete(op.request)
+
+
+def _range_steps(
+    view: ReadView, request: RangeRequest, shared: dict[bytes, tuple[RangeRequest, Content]]
+) -> Steps[Content]:
+    name = request.SerializeToString()
+    if name in shared:
+        return shared[name][1]
+    content = (yield from view.range_steps(request)) if request.range_end else view.range(request)
+    if len(shared) < SHARED_RANGES_MAX:
+        shared[name] = (request, content)
+    return content
+
+
+def _write_steps(view: ReadView, op: Op, shared: dict[bytes, tuple[RangeRequest, Content]]) -> Steps[Content]:
+    key, range_end = op.request.key, b"" if op.kind == PUT else op.request.range_end
+    view.spend(len(shared) // 16, 0)
+    for name, (read, _) in list(shared.items()):
+        if _reaches(key, range_end, read.key) and _reaches(read.key, read.range_end, key):
+            del shared[name]
+    if not range_end:
+        return _execute(view, op)
+    assert isinstance(view, SlicedWriteTxn)
+    return (yield from view.delete_range_steps(op.request))
+
+
+def _reaches(key: bytes, range_end: bytes, other: bytes) -> bool:
+    """Return whether a range does not end before the key `other`."""
+    return (range_end == b"\0" or other < range_end) if range_end else other <= key
+
+
+def _end(view: ReadView, ops: list[Op], parts: list[bytes]) -> Answer:
+    if len(ops) > 1:
+        view.keyspace.counters.txns += 1
+    return Answer(view.end(), pack(parts))
+
+
+def _add_response(parts: list[bytes], kind: int, revision: int, content: Content) -> None:
+    """Add an operation's response, with a header of its own. Its content is not copied."""
     encoded = encode_revision_varint(revision)
     header = _HEADER_PREFIXES[len(encoded)] + encoded
-    return _open_field(kind, len(header) + size) + header
+    parts.append(_open_field(kind, len(header) + size_of(content)) + header)
+    if not isinstance(content, bytes):
+        parts += content
+    elif content:
+        parts.append(content)
 
 
 def _open_field(kind: int, size: int) -> bytes:
     """Return the bytes before a response of `size` bytes: its ResponseOp, in the field `responses`."""
-    inner = _RESPONSE_TAGS[kind] + encode_varint(size)
-    return b"\x1a" + encode_varint(len(inner) + size) + inner
+    inner = field_prefix(_OP_TAGS[kind], size)
+    return field_prefix(tags.TXN_RESPONSES, len(inner) + size) + inner

@@ -50,7 +50,7 @@ class TxnPlan:
         self.compares = compares
         self.success = success
         self.failure = failure
-        self.is_flat = True  # No operation is a nested transaction: the usual case, which is faster.
+        self.is_flat = True  # No operation is a nested transaction: the usual case, which is checked faster.
         self.may_write = False  # Some operation is not a range. A nested transaction counts as a write.
         for branch in (success, failure):
             for op in branch:

@@ -36,12 +36,21 @@ FRAGMENTED: Final = 8
 class ChangeSource(Protocol):
     """The store, as watches use it."""
 
-    current_revision: int
-    compact_revision: int
-    watch_hold: int  # the history from here on stays, even if it is compacted: see history_hold.py
-    record_changes: bool  # set while there are watchers: only they need the changes
-    slice_kvs: int  # a revision with more changes is large
-    unsent_revisions: int  # while it is not 0, there is no compaction and no large deletion
+    @property
+    def current_revision(self) -> int: ...
+
+    @property
+    def compact_revision(self) -> int: ...
+
+    @property
+    def slice_kvs(self) -> int:
+        """A revision with more changes is large."""
+
+    @property
+    def watch_hold(self) -> int: ...
+
+    def hold_for_watchers(self, revision: int) -> None:
+        """Keep the history from `revision` on, and record changes: see history_hold.py. NO_HOLD: no watchers."""
 
     @property
     def oldest_watchable(self) -> int:

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from etcdkit.state.mvcc.holds import NO_HOLD
+from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.event import ChangeSource
 from etcdkit.state.watch.watcher import UNSYNCED, Stream
 
@@ -62,7 +62,7 @@ class HistoryHold:
         self.on_compaction(streams)
 
     def _move_to(self, revision: int) -> None:
-        self._source.watch_hold = revision
+        self._source.hold_for_watchers(revision)
         self._target = self._ticked_at = None
         self._waited_seconds = self._blocked_seconds = 0.0
 

@@ -58,6 +58,7 @@ class UnsyncedWatchers:
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.
         # Invariant: the first `unsent_revisions` of them are for new revisions; the others for old ones.
         self._jobs: deque[Iterator[None]] = deque()
+        self.unsent_revisions = 0
         self._read_changes = FIRST_READ_CHANGES
         self.widest = 1  # the largest number of watchers on one stream, now or recently
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
@@ -126,7 +127,7 @@ class UnsyncedWatchers:
         self._streams.clear()
         self._watchers.clear()
         self._jobs.clear()
-        self._source.unsent_revisions = 0
+        self.unsent_revisions = 0
         self._slow_count = 0
         for stream in streams:
             stream.waiting = []
@@ -158,7 +159,7 @@ class UnsyncedWatchers:
         batch = dict.fromkeys([stream for stream in streams if not stream.is_slow])
         if batch:
             self._jobs.appendleft(self._streams_job(batch, revision))
-            self._source.unsent_revisions += 1
+            self.unsent_revisions += 1
         for stream in batch:
             stream.is_queued = True
             self.lag(stream, revision, ())
@@ -171,7 +172,7 @@ class UnsyncedWatchers:
                 next(self._jobs[0])
             except StopIteration:
                 self._jobs.popleft()
-                self._source.unsent_revisions = max(self._source.unsent_revisions - 1, 0)
+                self.unsent_revisions = max(self.unsent_revisions - 1, 0)
 
     def _streams_job(self, batch: dict[Stream, None], revision: int) -> Iterator[None]:
         cursor = revision

@@ -101,6 +101,10 @@ class WatchableStore:
         """Whether sync_step would find something to do."""
         return self._catch_up.has_work
 
+    def has_unsent_revisions(self) -> bool:
+        """Return whether the events of a new large revision are still being encoded."""
+        return self._catch_up.unsent_revisions > 0
+
     @property
     def watcher_count(self) -> int:
         return self._watcher_count
@@ -351,7 +355,6 @@ class WatchableStore:
         self._watcher_count += change
         if self.is_idle:
             self._hold.end()
-        self._source.record_changes = self._watcher_count > 0
 
     def _place(self, watcher: Watcher, cursor: int) -> None:
         """Attach a watcher that needs all events from `cursor` on, or let it wait."""

@@ -197,7 +197,6 @@ def test_entries_after_a_long_transaction_wait_for_it(tmp_path: Path) -> None:
             await member.elect()
             member.raft_loop.propose(txn_entry(member, *[b"%04d" % number for number in range(500)]))
             await member.wait_quiet()
-            member.store.txn_keys_at_once = 1
             applied, turns = member.raft.applied_index, len(recorder.turns)
             everything = RequestOp(request_range=RangeRequest(key=b"0", range_end=b"1", sort_target=RangeRequest.VALUE))
             different = [RequestOp(request_range=RangeRequest(key=b"%04d" % at, range_end=b"1")) for at in range(9)]

@@ -10,6 +10,7 @@ from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, r
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
+from tests.unit.state.mvcc.store_on_disk import index_of
 
 
 def entry(index, **request):
@@ -66,7 +67,7 @@ def test_a_put_without_its_lease_is_refused(tmp_path):
         replay = OfflineApplier(backend)
         for each in ENTRIES[:5] + ENTRIES[6:]:
             replay.apply_v3(each)
-        assert replay.store.index.get(b"a") and not replay.store.index.get(b"b")
+        assert index_of(replay.store).get(b"a") and not index_of(replay.store).get(b"b")
         assert backend.consistent_index == 8
 
 
@@ -74,4 +75,4 @@ def test_after_a_gap_a_put_whose_lease_is_lost_is_kept(tmp_path):
     with closing(Backend.open(tmp_path)) as backend:
         replay = OfflineApplier(backend)
         assert sum(map(replay.apply_after_gap, ENTRIES)) == 1
-        assert replay.store.index.get(b"b")
+        assert index_of(replay.store).get(b"b")

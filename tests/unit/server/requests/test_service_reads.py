@@ -20,8 +20,9 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.server.requests.read_index import Read
 from etcdkit.server.requests.responses import NO_CALL
+from etcdkit.server.requests.sliced_reads import READS_AT_ONCE_MAX
 from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.reads import LARGE_RANGE_KEYS
+from etcdkit.state.mvcc.store import LARGE_RANGE_KEYS
 from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
 from tests.unit.event_loop import run
@@ -190,19 +191,17 @@ def test_few_large_values_come_in_slices_too(tmp_path: Path) -> None:
         async with open_clients(tmp_path) as clients:
             for number in range(20):
                 await clients.answer(clients.put(b"%02d" % number, bytes(100_000)))
-            at_once = clients.member.store.range(EVERYTHING)
             ranges = clients.member.store.counters.ranges
             large = clients.range(EVERYTHING)
             small = clients.range(RangeRequest(key=b"01", range_end=b"03", keys_only=True))
             sliced = await clients.answer(large)
 
             assert isinstance(sliced, Answer) and isinstance(sliced.content, list)
-            assert (sliced.revision, sliced.body) == (at_once.revision, at_once.body)
             order = [call_id for delivery in clients.deliveries for call_id in delivery]
             assert order.index(small) < order.index(large)
-            assert clients.member.store.counters.ranges == ranges + 2, (
-                "a range that is started again in slices counts once"
-            )
+            assert clients.member.store.counters.ranges == ranges + 2
+            at_once = clients.member.store.range(EVERYTHING)  # only now: values from the cache take no slices
+            assert (sliced.revision, sliced.body) == (at_once.revision, at_once.body)
 
     run(scenario())
 
@@ -234,5 +233,30 @@ def test_a_stop_in_the_middle_of_a_large_range_answers_it(tmp_path: Path) -> Non
                 await asyncio.sleep(0)
 
             assert [type(result) for result in clients.answers[call_id]] == [Stopped]
+
+    run(scenario())
+
+
+def test_large_reads_that_wait_hold_nothing_and_count_once(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with open_clients(tmp_path) as clients:
+            store = clients.member.store
+            for number in range(12):
+                await clients.answer(clients.put(b"%02d" % number, bytes(100_000)))
+            ranges, request = store.counters.ranges, RangeRequest(key=b"0", range_end=b"2", serializable=True)
+            call_ids = []
+            for _ in range(3 * READS_AT_ONCE_MAX):
+                clients.member.backend._cache.clear()  # values from the cache take no slices
+                call_ids.append(clients.range(request))
+            assert len(store._keyspace.read_holds) == READS_AT_ONCE_MAX
+
+            assert [len(kvs_of(await clients.answer(call_id))) for call_id in call_ids] == [12] * len(call_ids)
+            assert (store.counters.ranges, store._keyspace.read_holds) == (ranges + len(call_ids), [])
+
+            clients.member.backend._cache.clear()
+            clients.range(request)
+            assert store._keyspace.read_holds
+            clients.service.stop()  # before its second slice
+            assert store._keyspace.read_holds == []
 
     run(scenario())

@@ -257,14 +257,17 @@ def test_a_change_of_members_that_waits_to_be_applied_gives_way_to_a_snapshot(tm
         async with open_follower(tmp_path, puts=1) as (follower, leader):
             member = follower.member
             applied = member.raft.applied_index
-            member.store.unsent_revisions = 1  # the deletion waits, and so does the change behind it
+            for number in range(member.store.slice_kvs):
+                member.store.put(b"a%d" % number, b"")
+            member.backend.end_batch()
+            member.watches._catch_up.unsent_revisions = 1  # the deletion waits, and so does the change behind it
             member.raft.propose([member.make_entry(kinds.DELETE_RANGE, DeleteRangeRequest(key=b"a", range_end=b"b"))])
             member.raft.propose_conf_change(raft_pb2.ConfChange(type=raft_pb2.ConfChangeRemoveNode, node_id=99))
             member.raft_loop.schedule()
             await until(lambda: member.raft.committed_index == applied + 2)
 
             await follower.receive(leader)
-            member.store.unsent_revisions = 0
+            member.watches._catch_up.unsent_revisions = 0
 
             await until(lambda: follower.is_restored or member.fatal.done())
             assert not member.fatal.done()

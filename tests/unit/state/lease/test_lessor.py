@@ -16,6 +16,7 @@ from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
+from tests.unit.state.mvcc.store_on_disk import record_changes
 
 
 class Member:
@@ -104,7 +105,7 @@ def test_revoke_deletes_keys_in_order_in_one_revision(member: Member) -> None:
     member.grant(5, 60)
     for key in (b"b", b"a", b"c"):
         member.store.put(key, b"v", 5)
-    member.store.record_changes = True
+    record_changes(member.store)
     answer = run_steps(member.lessor.revoke_steps(5))
 
     assert (answer.revision, answer.body) == (5, b"")

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 from etcdkit.pb.rpc_pb2 import RangeRequest, RangeResponse, TxnRequest
 from etcdkit.state.mvcc.answer import Answer, run_steps
+from etcdkit.state.mvcc.index import Index
+from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.txn_plan import TxnPlan
 from etcdkit.storage.backend import Backend
@@ -30,11 +33,11 @@ class Leases:
 
 
 @contextmanager
-def open_store(directory: Path, leases: Leases | None = None) -> Iterator[Store]:
+def open_store(directory: Path, leases: Leases | None = None, **options: Any) -> Iterator[Store]:
     """Open, restore, and close in a way that keeps everything."""
     backend = Backend.open(directory)
     try:
-        store = Store(backend, leases)
+        store = Store(backend, leases, **options)
         store.restore()
         yield store
         backend.end_entry(backend.consistent_index + 1, 1)
@@ -46,6 +49,15 @@ def apply_txn(store: Store, request: TxnRequest | TxnPlan) -> Answer:
     """Carry out a transaction, however many keys it has."""
     answer = store.apply_small_txn(request)
     return run_steps(store.txn_steps(request)) if answer is None else answer
+
+
+def record_changes(store: Store) -> None:
+    """Do what the first watcher does, without keeping any history."""
+    store.hold_for_watchers(NO_HOLD - 1)
+
+
+def index_of(store: Store) -> Index:
+    return store._keyspace.index
 
 
 def finish_compaction(store: Store) -> None:

@@ -9,7 +9,7 @@ from etcdkit.state.mvcc import compaction
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION, SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.state.mvcc.store_on_disk import finish_compaction, open_store, read
+from tests.unit.state.mvcc.store_on_disk import finish_compaction, index_of, open_store, read
 
 
 def test_what_is_left_on_disk_and_when_it_is_called_finished(tmp_path: Path) -> None:
@@ -101,8 +101,8 @@ def test_a_key_with_a_long_history_takes_many_steps(tmp_path: Path) -> None:
         store.compact(50)
         sizes = [len(store.backend.scan(KEY, b"", None))]
         while not store.compact_step(10):
-            store.index.check_invariants()
-            assert store.index.created_and_version(b"a") == (2, 50)
+            index_of(store).check_invariants()
+            assert index_of(store).created_and_version(b"a") == (2, 50)
             sizes.append(len(store.backend.scan(KEY, b"", None)))
 
         walking = 5
@@ -115,7 +115,7 @@ def test_records_are_deleted_in_the_order_in_which_they_were_written(tmp_path: P
     group = compaction.GROUP_REVISIONS
     keys = [b"%03d" % (number * 37 % (4 * group)) for number in range(4 * group)]
     with open_store(tmp_path) as store:
-        store.current_revision = group - 1  # the first put begins a group
+        store._keyspace.current_revision = group - 1  # the first put begins a group
         for key in keys * 2:
             store.put(key, b"")
         store.compact(store.current_revision)

@@ -18,8 +18,7 @@ def write_history(store: Store) -> None:
 
 
 def test_it_is_the_hash_that_the_history_had_before_anything_was_removed(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         before = store.hash_kv(15)
         store.compact(15)
@@ -30,8 +29,7 @@ def test_it_is_the_hash_that_the_history_had_before_anything_was_removed(tmp_pat
 
 
 def test_the_next_one_starts_from_the_last(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         store.compact(9)
         finish_compaction(store)
@@ -45,9 +43,11 @@ def test_the_next_one_starts_from_the_last(tmp_path: Path) -> None:
 
 
 def test_compactions_that_come_while_one_runs_have_their_hashes_too(tmp_path: Path) -> None:
-    with open_store(tmp_path) as one, open_store(tmp_path / "other") as other:
+    with (
+        open_store(tmp_path, are_compactions_hashed=True) as one,
+        open_store(tmp_path / "other", are_compactions_hashed=True) as other,
+    ):
         for store, steps_between in ((one, 0), (other, 100)):
-            store.are_compactions_hashed = True
             write_history(store)
             for revision in (9, 14, 20):
                 store.compact(revision)
@@ -61,8 +61,7 @@ def test_compactions_that_come_while_one_runs_have_their_hashes_too(tmp_path: Pa
 
 
 def test_nothing_is_removed_before_it_is_hashed(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         store.compact(20)
         while store.compaction.hashes.are_due:
@@ -74,8 +73,7 @@ def test_nothing_is_removed_before_it_is_hashed(tmp_path: Path) -> None:
 
 
 def test_hash_kv_at_that_revision_is_answered_from_it(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         store.compact(15)
         finish_compaction(store)
@@ -88,8 +86,7 @@ def test_hash_kv_at_that_revision_is_answered_from_it(tmp_path: Path) -> None:
 
 
 def test_only_so_many_are_kept(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         for revision in range(2, 5 + KEPT_MAX):
             store.compact(revision)
@@ -100,8 +97,7 @@ def test_only_so_many_are_kept(tmp_path: Path) -> None:
 
 
 def test_too_many_at_once_and_the_later_ones_have_none(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         for revision in range(2, 5 + KEPT_MAX):
             store.compact(revision)
@@ -120,8 +116,7 @@ def test_nobody_asked_for_them(tmp_path: Path) -> None:
 
 
 def test_a_compaction_that_a_restart_resumes_has_none(tmp_path: Path) -> None:
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         write_history(store)
         store.compact(15)
         store.restore()
@@ -132,8 +127,7 @@ def test_a_compaction_that_a_restart_resumes_has_none(tmp_path: Path) -> None:
 
 def test_if_no_key_is_left_no_older_record_counts(tmp_path: Path) -> None:
     """The number is that of a running 3.5.36."""
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         store.put(b"a", b"1")
         store.compact(store.put(b"b", b"1").revision)
         store.compact(store.apply_delete_range(DeleteRangeRequest(key=b"\0", range_end=b"\0")).revision)
@@ -143,8 +137,7 @@ def test_if_no_key_is_left_no_older_record_counts(tmp_path: Path) -> None:
 
 
 def test_without_keys_the_hashes_before_and_after_a_compaction_agree(tmp_path):
-    with open_store(tmp_path) as store:
-        store.are_compactions_hashed = True
+    with open_store(tmp_path, are_compactions_hashed=True) as store:
         store.put(b"a", b"1")
         store.compact(store.put(b"b", b"1").revision)
         store.apply_delete_range(DeleteRangeRequest(key=b"\0", range_end=b"\0"))

@@ -7,10 +7,9 @@ from typing import Any
 
 import pytest
 
-from etcdkit.pb.rpc_pb2 import Compare
+from etcdkit.pb.rpc_pb2 import Compare, TxnRequest, TxnResponse
 from etcdkit.state.mvcc.answer import run_steps
-from etcdkit.state.mvcc.compare import holds
-from tests.unit.state.mvcc.store_on_disk import Leases, open_store
+from tests.unit.state.mvcc.store_on_disk import Leases, apply_txn, open_store
 
 V, C, M, VALUE, LEASE = Compare.VERSION, Compare.CREATE, Compare.MOD, Compare.VALUE, Compare.LEASE
 EQ, GT, LT, NE = Compare.EQUAL, Compare.GREATER, Compare.LESS, Compare.NOT_EQUAL
@@ -51,4 +50,6 @@ def test_holds(tmp_path: Path, expected: bool, fields: dict[str, Any]) -> None:
         store.put(b"d", b"")
         run_steps(store.delete_keys_steps([b"d"]))
 
-        assert holds(Compare(**fields), store.index, store.backend) is expected
+        request = TxnRequest(compare=[Compare(**fields)])
+        for answer in (apply_txn(store, request), run_steps(store.txn_steps(request, slice_kvs=1))):
+            assert TxnResponse.FromString(answer.body).succeeded is expected

@@ -11,7 +11,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from tests.unit.state.apply.machine import Machine, open_machine
-from tests.unit.state.mvcc.store_on_disk import apply_txn, read
+from tests.unit.state.mvcc.store_on_disk import apply_txn, read, record_changes
 
 KEYS = [b"%05d" % number for number in range(2500)]
 pytestmark = pytest.mark.parametrize(
@@ -44,7 +44,8 @@ def test_readers_see_nothing_and_then_everything(tmp_path: Path, kind: int, dele
         while machine.applier.apply_entry(entry) is None:
             calls += 1
             assert (look(store), store.take_changes()) == (before, [])
-            store.record_changes = store.is_deleting  # the first watcher comes half way
+            if store.is_writing:  # the first watcher comes half way
+                record_changes(store)
 
         assert calls >= 2
         assert (read(store, b"0", b"1"), machine.lessor.keys_of(7)) == ([], [])

@@ -36,8 +36,7 @@ def test_counting_leaves_out_the_dead() -> None:
 
     assert index.count(b"a", b"d") == 2
     assert index.count_all(b"a", b"d") == 3
-    assert index.keys_between(b"a", None) == [b"a", b"c", b"d"]
-    assert index.keys_between(b"a", None, 2) == [b"a", b"c"]
+    assert [index.find_count(b"a", None, revision) for revision in (4, 5, 6)] == [3, 4, 3]
 
 
 def test_a_walk_sees_each_key_once_while_keys_come_and_go() -> None:
@@ -60,8 +59,8 @@ def test_records_at_a_revision() -> None:
     put(index, b"b", 3)
     put(index, b"a", 4)
 
-    assert index.find_records([b"a", b"b"], bound_after(2)) == [pack_record(2, PUT, 0)]
-    assert index.find_records([b"a", b"b"], None) == [pack_record(4, PUT, 0), pack_record(3, PUT, 0)]
+    assert index.find_records([b"a", b"b"], 2) == [pack_record(2, PUT, 0)]
+    assert index.find_records([b"a", b"b"], 4) == [pack_record(4, PUT, 0), pack_record(3, PUT, 0)]
 
 
 def test_compaction_forgets_dead_keys_altogether() -> None:

@@ -10,6 +10,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import RangeResponse
 from etcdkit.state.mvcc import key_value
+from etcdkit.state.mvcc.tags import RANGE_KVS
 
 revisions = st.one_of(st.integers(1, 300), st.integers(16_380, 16_390), st.integers(268_435_450, 1 << 62))
 sizes = st.sampled_from([0, 1, 127, 128, 255, 256, 4095, 4096, 16_383, 20_000])
@@ -45,7 +46,9 @@ def test_joined_and_without_values(value_size: int) -> None:
     kv = KeyValue(key=b"k", create_revision=2, mod_revision=3, version=2, value=b"v" * value_size, lease=7)
     stored = kv.SerializeToString()
 
-    assert RangeResponse.FromString(key_value.join_kvs([stored, stored])) == RangeResponse(kvs=[kv, kv])
+    pieces: list[bytes] = []
+    key_value.add_kvs(pieces, RANGE_KVS, [stored, stored])
+    assert RangeResponse.FromString(b"".join(pieces)) == RangeResponse(kvs=[kv, kv])
     kv.ClearField("value")
     assert key_value.without_value(stored) == kv.SerializeToString()
 

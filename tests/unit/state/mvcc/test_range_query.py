@@ -8,8 +8,8 @@ import pytest
 
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.rpc_pb2 import RangeRequest, RangeResponse
-from etcdkit.state.mvcc.answer import Answer, run_steps
-from etcdkit.state.mvcc.range_query import APART_BYTES, SLICE_BYTES, RangeQuery
+from etcdkit.state.mvcc.answer import SLICE_BYTES, Answer, run_steps
+from etcdkit.state.mvcc.range_query import RangeQuery
 
 FOUND = [
     KeyValue(key=b"a", create_revision=2, mod_revision=9, version=5, value=b"z"),
@@ -45,7 +45,6 @@ def test_selection(expected: bytes, more: bool, fields: dict[str, Any], slice_kv
     found = [kv.SerializeToString() for kv in FOUND]
     response = RangeResponse.FromString(Answer(1, run_steps(query.steps(list(found), 4, slice_kvs))).body)
 
-    assert query.encode_few(found, 4) == response.SerializeToString()
     assert b"".join([kv.key for kv in response.kvs]) == expected
     assert (response.more, response.count) == (more, 4)
 
@@ -65,25 +64,21 @@ def test_one_more_than_the_limit_is_fetched_unless_all_are_needed() -> None:
     assert RangeQuery(RangeRequest(key=b"a", limit=3, max_mod_revision=1)).fetch_limit == 0
 
 
-@pytest.mark.parametrize("sizes", [[SLICE_BYTES] * 3, [100, APART_BYTES, 100] * 9, [10_000] * 100, [2 * SLICE_BYTES]])
+@pytest.mark.parametrize("sizes", [[SLICE_BYTES] * 3, [100, 32_768, 100] * 9, [5000] * 100, [2 * SLICE_BYTES]])
 @pytest.mark.parametrize("fields", [dict(), dict(sort_order=DESCEND), dict(min_mod_revision=1), dict(limit=2)])
-def test_large_values_come_in_pieces_that_copy_little(sizes: list[int], fields: dict[str, Any]) -> None:
+def test_large_values_come_in_pieces_and_are_not_copied(sizes: list[int], fields: dict[str, Any]) -> None:
     kvs = [KeyValue(key=b"%d" % at, mod_revision=at + 1, value=bytes(size)) for at, size in enumerate(sizes)]
     stored = [kv.SerializeToString() for kv in kvs]
     query = RangeQuery(RangeRequest(key=b"a", **fields))
     expected = kvs[::-1] if "sort_order" in fields else kvs[: query.limit] if query.limit else kvs
-    is_large = sum(map(len, stored[: query.limit] if query.limit else stored)) > SLICE_BYTES
 
     content = run_steps(query.steps(list(stored), 5))
     whole = Answer(1, content)
 
     assert RangeResponse.FromString(whole.body).kvs == expected
     assert whole.size == len(whole.body)
-    assert isinstance(content, list) is is_large
-    if isinstance(content, list):
-        known = {id(kv) for kv in stored}
-        assert all(id(piece) in known for piece in content if len(piece) > SLICE_BYTES + APART_BYTES)
-        assert query.encode_few(stored, 5) is None
+    known = {id(kv) for kv in stored}
+    assert isinstance(content, list) and all(id(piece) in known for piece in content if len(piece) > 1000)
 
 
 @pytest.mark.parametrize("large", [50_000, SLICE_BYTES])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
-from etcdkit.state.mvcc.reads import count_seen
 from etcdkit.state.mvcc.recent_keys import KEYS_MAX, RecentKeys
 from tests.unit.state.mvcc.store_on_disk import open_store
 
@@ -41,4 +40,4 @@ def test_a_page_takes_few_slices_although_others_have_written(tmp_path: Path) ->
 def test_a_high_limit_does_not_make_a_small_range_large(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         store.put(b"a", b"")
-        assert count_seen(store, RangeRequest(key=b"a", range_end=b"b", limit=1000)) == 1
+        assert not list(store.range_steps(RangeRequest(key=b"a", range_end=b"b", limit=100_000)))

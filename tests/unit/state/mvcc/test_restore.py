@@ -14,7 +14,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import KEY, META
 from etcdkit.storage.schema.meta import FINISHED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import encode_revision
-from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.unit.state.mvcc.store_on_disk import index_of, open_store
 
 
 @pytest.mark.parametrize(
@@ -44,10 +44,10 @@ def test_a_tombstone_without_its_key_is_a_dead_key(tmp_path: Path) -> None:
         backend.end_batch()
         store = Store(backend)
         store.restore()
-        store.index.check_invariants()
+        index_of(store).check_invariants()
         assert (store.keys_total, store.current_revision) == (0, 5)
         assert store.put(b"a", b"").revision == 6
-        assert store.index.created_and_version(b"a") == (6, 1)
+        assert index_of(store).created_and_version(b"a") == (6, 1)
     finally:
         backend.close()
 

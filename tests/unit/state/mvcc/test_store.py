@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -21,7 +22,15 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from etcdkit.state.mvcc.answer import run_steps
 from etcdkit.state.mvcc.store import Store
-from tests.unit.state.mvcc.store_on_disk import Leases, apply_txn, finish_compaction, open_store, read
+from tests.unit.state.mvcc.store_on_disk import (
+    Leases,
+    apply_txn,
+    finish_compaction,
+    index_of,
+    open_store,
+    read,
+    record_changes,
+)
 
 
 def txn_putting_and_reading_at(revision: int) -> TxnRequest:
@@ -79,7 +88,7 @@ def test_revoking_deletes_in_one_revision(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         store.put(b"a", b"1")
         store.put(b"b", b"1")
-        store.record_changes = True
+        record_changes(store)
 
         assert run_steps(store.delete_keys_steps([b"a", b"b", b"gone"])).revision == 4
         assert run_steps(store.delete_keys_steps([b"a"])).revision == 4
@@ -224,25 +233,30 @@ def test_a_sliced_range_is_told_when_compaction_overtakes_it(tmp_path: Path) -> 
             run_steps(steps)
 
 
-def test_which_ranges_are_worth_slicing(tmp_path: Path) -> None:
+def test_only_large_ranges_yield(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         for number in range(2500):
             store.put(b"%04d" % number, b"")
-        everything = RangeRequest(key=b"0", range_end=b"\0")
 
-        assert store.is_large(everything)
-        assert not store.is_large(RangeRequest(key=b"0"))
-        assert not store.is_large(RangeRequest(key=b"0", range_end=b"1"))
-        assert not store.is_large(RangeRequest(key=b"0", range_end=b"\0", limit=10))
-        assert store.is_large(RangeRequest(key=b"0", range_end=b"\0", limit=10, revision=5))
-        assert not store.is_large(RangeRequest(key=b"0", range_end=b"\0", count_only=True))
+    with open_store(tmp_path) as store:  # no key is recent after a restart
+
+        def is_large(**fields: Any) -> bool:
+            return bool(list(store.range_steps(RangeRequest(key=b"0", **fields))))
+
+        assert is_large(range_end=b"\0")
+        assert not is_large()
+        assert not is_large(range_end=b"2")
+        assert not is_large(range_end=b"2", keys_only=True, min_mod_revision=1, sort_target="MOD")
+        assert not is_large(range_end=b"\0", limit=10)
+        assert is_large(range_end=b"\0", limit=1, revision=5)
+        assert not is_large(range_end=b"\0", count_only=True)
 
 
 def test_changes_are_kept_only_when_somebody_wants_them(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         store.put(b"a", b"1")
         assert store.take_changes() == []
-        store.record_changes = True
+        record_changes(store)
         store.put(b"a", b"2")
         assert [change.kv_bytes for change in store.take_changes()] == [store.get_kv_at(b"a", 3)]
         assert store.take_changes() == []
@@ -260,14 +274,14 @@ def test_counters_count(tmp_path: Path) -> None:
         assert (store.keys_total, counters.put_bytes > 0) == (1, True)
 
         with pytest.raises(FutureRev):
-            store.range_if_small(RangeRequest(key=b"a", range_end=b"b", revision=99))
+            store.range(RangeRequest(key=b"a", range_end=b"b", revision=99))
         assert counters.ranges == 3, "etcd counts those that fail, too"
 
 
 def is_restored_like(store: Store) -> bool:
     other = Store(store.backend)
     other.restore()
-    return other.index.histories == store.index.histories and other.current_revision == store.current_revision
+    return index_of(other).histories == index_of(store).histories and other.current_revision == store.current_revision
 
 
 def test_reading_back_gives_the_same_index(tmp_path: Path) -> None:

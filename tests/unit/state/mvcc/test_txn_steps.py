@@ -21,7 +21,7 @@ from etcdkit.pb.rpc_pb2 import (
 from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, run_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend import Backend
-from tests.unit.state.mvcc.store_on_disk import apply_txn, open_store
+from tests.unit.state.mvcc.store_on_disk import apply_txn, open_store, record_changes
 
 KEYS = 12
 ALL = RequestOp(request_range=RangeRequest(key=b"\0", range_end=b"\0", sort_target=RangeRequest.VALUE))
@@ -43,7 +43,7 @@ def filled_store(directory: Path) -> Iterator[Store]:
         for number in range(KEYS):
             store.put(b"%02d" % number, b"%02d" % (KEYS - number))
         store.backend.end_entry(1, 1)
-        store.record_changes = True
+        record_changes(store)
         yield store
 
 
@@ -58,15 +58,15 @@ def test_until_its_last_slice_nothing_of_a_transaction_is_seen(tmp_path: Path) -
         assert isinstance(store.backend, Backend)
         taken = 0
         before = store.range(ALL.request_range).body
-        was_deleting = False
+        was_writing = False
         for _ in store.txn_steps(WRITING, slice_kvs=1):
-            assert store.visible_revision == KEYS + 1 and store.range(ALL.request_range).body == before
+            assert store.current_revision == KEYS + 1 and store.range(ALL.request_range).body == before
             assert store.take_changes() == []
             store.backend.flush()  # raises inside of an entry
             taken += 1
-            was_deleting |= store.is_deleting
+            was_writing |= store.is_writing
 
-        assert was_deleting and not store.is_deleting
+        assert was_writing and not store.is_writing
         assert taken > KEYS, "it was to be cut more often"
         assert {change.revision for change in store.take_changes()} == {KEYS + 2}
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 
 from etcdkit.base.errors import Compacted
 from etcdkit.pb import kv_pb2, rpc_pb2
+from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.mvcc.holds import NO_HOLD
-from etcdkit.state.mvcc.range_query import SLICE_KVS
+from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.history_hold import WAIT_SECONDS_MAX
 from etcdkit.state.watch.watchable_store import WatchableStore
 
@@ -24,8 +24,6 @@ class FakeStore:
         self.current_revision = 1
         self.compact_revision = -1
         self.watch_hold = NO_HOLD
-        self.record_changes = False
-        self.unsent_revisions = 0
         self.slice_kvs = SLICE_KVS
         self.history: list[Change] = []
         self.pending: list[Change] = []
@@ -35,6 +33,13 @@ class FakeStore:
     @property
     def oldest_watchable(self) -> int:
         return min(self.watch_hold, self.compact_revision)
+
+    @property
+    def is_watched(self) -> bool:
+        return self.watch_hold != NO_HOLD
+
+    def hold_for_watchers(self, revision: int) -> None:
+        self.watch_hold = revision
 
     def write(self, puts: dict[bytes, bytes], deletes: Sequence[bytes] = ()) -> None:
         """One revision."""
@@ -47,7 +52,7 @@ class FakeStore:
             return
         self.current_revision = revision
         self.history += changes
-        if self.record_changes:
+        if self.is_watched:
             self.pending += changes
 
     def put(self, key: bytes, value: bytes = b"") -> None:

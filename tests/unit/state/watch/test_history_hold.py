@@ -1,6 +1,6 @@
 """A compaction waits for watchers that are behind, but not for long."""
 
-from etcdkit.state.mvcc.holds import NO_HOLD
+from etcdkit.state.mvcc.keyspace import NO_HOLD
 from etcdkit.state.watch.history_hold import BLOCKED_SECONDS_MAX, WAIT_SECONDS_MAX
 from tests.unit.state.watch.fakes import Harness
 

@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdkit.pb import kv_pb2, rpc_pb2
+from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.mvcc.range_query import SLICE_KVS
 from etcdkit.state.watch import delivery
 from tests.unit.state.watch.fakes import FakeStore, Harness
 
@@ -164,7 +164,7 @@ class Model:
                 break
             self.step()
             self.take([])
-        assert not self.harness.watches.has_work and not self.harness.store.unsent_revisions
+        assert not self.harness.watches.has_work and not self.harness.watches.has_unsent_revisions()
         self.harness.watches.check_invariants()
         for watches in self.watches.values():
             for watch in watches.values():

@@ -144,7 +144,7 @@ def test_cancel() -> None:
     harness.settle()
 
     assert harness.lines(stream) == ["rev=1 w0 created", "rev=1 w0 canceled"]
-    assert harness.watches.is_idle and not harness.store.record_changes
+    assert harness.watches.is_idle and not harness.store.is_watched
 
 
 def test_cancel_while_catching_up_and_while_in_the_future() -> None:

@@ -1,0 +1,194 @@
+"""The read view: the keys at one revision. Every read of a request goes through one.
+
+A view sees exactly the records up to its revision, whatever is written meanwhile, and also while a write transaction
+has newer ones in the index (`Index.bound_of`). If compaction passes that revision and nothing holds it, the view raises
+Compacted. It never returns a part.
+
+A range is a generator that yields only if more than a slice of work is left. So a small range is answered by the
+first step. Only `get` has a path of its own.
+
+Upstream: mvcc.TxnRead; mvcc/kvstore_txn.go, rangeKeys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from etcdkit.base.errors import Compacted, EtcdError, FutureRev
+from etcdkit.base.invariant import StorageError
+from etcdkit.pb.rpc_pb2 import RangeRequest
+from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, run_steps
+from etcdkit.state.mvcc.key_value import kvs_prefix
+from etcdkit.state.mvcc.keyspace import Keyspace
+from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail, has_filters
+from etcdkit.storage.schema.buckets import KEY
+
+_COUNT_OF_ONE: Final = encode_tail(1, False)
+
+
+class ReadView:
+    """Reads at `revision`, or at an older one that a request names."""
+
+    def __init__(self, keyspace: Keyspace, slice_kvs: int) -> None:
+        self.keyspace: Final = keyspace
+        self.slice_kvs: Final = slice_kvs
+        self.revision = keyspace.current_revision
+        self._work = 0  # in this slice, in keys
+
+    def end(self) -> int:
+        """End the request; return the revision of its response."""
+        return self.revision
+
+    # -- ranges
+
+    def get(self, key: bytes) -> Content:
+        """Answer a RangeRequest for one key without options."""
+        self.keyspace.counters.ranges += 1
+        record = self.find(key)
+        if record is None:
+            return b""
+        kv = self.read(record)
+        prefix = kvs_prefix(len(kv))
+        return prefix + kv + _COUNT_OF_ONE if len(kv) < JOINED_BYTES else [prefix, kv, _COUNT_OF_ONE]
+
+    def range(self, request: RangeRequest) -> Content:
+        """Answer a RangeRequest at once, however long it takes."""
+        has_options = request.range_end or request.keys_only or request.count_only or has_filters(request)
+        if has_options or request.revision > 0:  # sort and limit change nothing for one key
+            return run_steps(self.range_steps(request))
+        return self.get(request.key)
+
+    def range_steps(self, request: RangeRequest) -> Steps[Content]:
+        """Answer a RangeRequest, yielding between slices."""
+        revision = self.revision_of(request)
+        key, range_end = request.key, request.range_end
+        content: Content
+        if request.count_only:
+            content = encode_tail((yield from self.count_steps(key, range_end, revision)), False)
+        else:
+            query = RangeQuery(request)
+            limit = query.fetch_limit
+            step = min(limit or self.slice_kvs, self.slice_kvs)
+            if step != limit and range_end and self.keyspace.index.count_all(key, end_of(range_end)) > step:
+                yield  # before any work: the caller may let a large range wait, and start it again
+            records: list[bytes] = []
+            for found in self.walk(key, range_end, revision, step):
+                records += found
+                if 0 < limit <= len(records):
+                    break
+                if self.is_slice_full():
+                    yield
+            count = len(records)
+            if 0 < limit <= count:
+                del records[limit:]
+                count = yield from self.count_steps(key, range_end, revision)
+            stored = yield from self.read_steps(records, revision)
+            content = yield from query.steps(stored, count, self.slice_kvs)
+        self.keyspace.counters.ranges += 1  # at the end: one that is started again counts once
+        return content
+
+    def count_steps(self, key: bytes, range_end: bytes, revision: int) -> Steps[int]:
+        """Count the keys of a range, without a walk if that is possible."""
+        self.keyspace.check_not_compacted(revision)
+        count = self.keyspace.index.find_count(key, end_of(range_end), revision) if range_end else None
+        if count is None:
+            count = 0
+            for found in self.walk(key, range_end, revision, self.slice_kvs):
+                count += len(found)
+                if self.is_slice_full():
+                    yield
+        return count
+
+    def revision_of(self, request: RangeRequest) -> int:
+        """Return the revision at which a range reads. Raise FutureRev or Compacted."""
+        revision: int = request.revision
+        if revision <= 0:
+            return self.revision
+        try:
+            self.check_revision(revision)
+        except EtcdError:
+            self.keyspace.counters.ranges += 1  # etcd counts those that fail, too
+            raise
+        return revision
+
+    def check_revision(self, revision: int) -> None:
+        """Raise FutureRev or Compacted if a request may not name `revision`."""
+        if revision > self.revision:
+            raise FutureRev
+        if revision < self.keyspace.compact_revision:
+            raise Compacted
+
+    # -- records
+
+    def find(self, key: bytes) -> bytes | None:
+        """Return the record of a key; None if it does not exist."""
+        self.keyspace.check_not_compacted(self.revision)
+        return self.keyspace.index.get(key, self.revision)
+
+    def walk(self, key: bytes, range_end: bytes, revision: int, step: int) -> Iterator[list[bytes]]:
+        """Yield the records of a range at `revision`, of `step` keys at a time; a list may be empty."""
+        index = self.keyspace.index
+        if range_end:
+            for keys in index.walk(key, end_of(range_end), step):
+                self.keyspace.check_not_compacted(revision)
+                self.spend(len(keys), 0)
+                yield index.find_records(keys, revision)
+        # A walk also ends if compaction has removed all remaining keys.
+        self.keyspace.check_not_compacted(revision)
+        if not range_end and (record := index.get(key, revision)) is not None:
+            yield [record]
+
+    def read(self, record: bytes) -> bytes:
+        """Return the KeyValue of a record that the index knows."""
+        stored = self.keyspace.backend.get(KEY, record)
+        if stored is None:
+            raise _missing(record)
+        self.spend(0, len(stored))
+        return stored
+
+    def read_some(self, records: list[bytes], revision: int) -> list[bytes]:
+        """Return the KeyValues of the first of `records`: at least one, and as many as one slice may copy."""
+        self.keyspace.check_not_compacted(revision)
+        stored = self.keyspace.backend.get_records(records)
+        size = 0
+        for at, kv in enumerate(stored):
+            if kv is None:
+                raise _missing(records[at])
+            size += len(kv)
+        self.spend(0, size)
+        return stored  # type: ignore[return-value]
+
+    def read_steps(self, records: list[bytes], revision: int) -> Steps[list[bytes]]:
+        """Return the KeyValues of all `records`."""
+        stored: list[bytes] = []
+        count = self.slice_kvs
+        while len(stored) < len(records):
+            if stored:
+                yield
+            some = self.read_some(records[len(stored) : len(stored) + count], revision)
+            stored += some
+            count = min(2 * len(some), self.slice_kvs)  # the cache looks at all records that it is asked for
+        return stored
+
+    # -- slices
+
+    def spend(self, kvs: int, size: int) -> None:
+        """Count work: `kvs` keys were looked at, and `size` bytes were read."""
+        self._work += kvs + size * self.slice_kvs // SLICE_BYTES
+
+    def is_slice_full(self) -> bool:
+        """Return whether it is time to yield. Then the next slice begins."""
+        if self._work < self.slice_kvs:
+            return False
+        self._work = 0
+        return True
+
+
+def end_of(range_end: bytes) -> bytes | None:
+    """Return the end of a range: "\\0" stands for no end."""
+    return None if range_end == b"\0" else range_end
+
+
+def _missing(record: bytes) -> StorageError:
+    return StorageError(f"the index knows revision {record!r}, the backend does not")
