@@ -21,6 +21,9 @@ from etcdkit.state.watch.watcher import ATTACHED, Stream, Watcher
 PROGRESS_INTERVAL_SECONDS_MIN: Final = 0.1
 # Each interval is longer by a random part, up to a tenth in so many steps: this spreads the notifications of streams.
 JITTER_STEPS: Final = 1000
+# Half the time between two ticks: the nearest tick sends a notification. If it were the first one after its time, the
+# jitter would double the shortest interval.
+EARLY_SECONDS_MAX: Final = 0.05
 
 
 class ProgressNotifier:
@@ -73,13 +76,13 @@ class ProgressNotifier:
 
     def tick(self, now: float) -> None:
         """Send the notifications that are due."""
-        if not self._streams or now < self._next_at:
+        if not self._streams or now + EARLY_SECONDS_MAX < self._next_at:
             return
         soonest = now + self._interval_seconds
         for stream in self._streams:
             if stream.progress_at is None:
                 stream.progress_at = now + self._draw_interval()
-            elif now >= stream.progress_at:
+            elif now + EARLY_SECONDS_MAX >= stream.progress_at:
                 stream.progress_at = now + self._draw_interval()
                 self._notify(stream)
             soonest = min(soonest, stream.progress_at)
