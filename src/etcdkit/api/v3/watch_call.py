@@ -129,12 +129,13 @@ class WatchCall:
                 has_room = write(item)
                 continue
             head, tail = item.head, item.tail
-            if len(tail) < SHARED_BYTES_MIN:
+            if isinstance(tail, bytes) and len(tail) < SHARED_BYTES_MIN:
                 for field in item.id_fields:
                     has_room = write(head + field + tail)
             else:
+                pieces = [tail] if isinstance(tail, bytes) else tail
                 for field in item.id_fields:
-                    has_room = write([head + field, tail])
+                    has_room = write([head + field, *pieces])
         self.is_full = not has_room
 
     def end(self) -> None:

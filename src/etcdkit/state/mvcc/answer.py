@@ -40,7 +40,7 @@ class Answer:
     @property
     def body(self) -> bytes:
         """The content in one piece."""
-        return self.content if isinstance(self.content, bytes) else b"".join(self.content)
+        return join(self.content)
 
     @property
     def size(self) -> int:
@@ -65,6 +65,20 @@ def pack(pieces: list[bytes]) -> Content:
     size = size_of(pieces)
     is_small = size < JOINED_BYTES or size <= min(SMALL_PIECE_BYTES * len(pieces), 4 * SLICE_BYTES)
     return b"".join(pieces) if is_small else pieces
+
+
+def concat(contents: list[Content]) -> Content:
+    pieces: list[bytes] = []
+    for content in contents:
+        if isinstance(content, bytes):
+            pieces.append(content)
+        else:
+            pieces += content
+    return pack(pieces)
+
+
+def join(content: Content) -> bytes:
+    return content if isinstance(content, bytes) else b"".join(content)
 
 
 def run_steps(steps: Steps[Result]) -> Result:

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Final
+
+from etcdkit.base.varint import encode_varint
+from etcdkit.pb.kv_pb2 import Event
+from etcdkit.state.mvcc.answer import Content, pack, size_of
 from etcdkit.state.mvcc.key_history import main_of
-from etcdkit.state.mvcc.key_value import delete_event, key_of
+from etcdkit.state.mvcc.key_value import delete_event, field_prefix, key_of
+from etcdkit.state.mvcc.tags import EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, WATCH_EVENTS
 from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES
+
+_DELETE_AND_KV: Final = EVENT_TYPE + encode_varint(Event.DELETE) + EVENT_KV
 
 
 class Change:
@@ -17,6 +25,14 @@ class Change:
         self.kv_bytes = kv_bytes
         self.is_delete = is_delete
         self.revision = revision  # Main revision; all changes of one transaction share it.
+
+    def encode_event(self, previous: bytes | None) -> Content:
+        """Return the change as an element of WatchResponse.events. Large KeyValues are not copied."""
+        pieces = [b"", field_prefix(_DELETE_AND_KV if self.is_delete else EVENT_KV, len(self.kv_bytes)), self.kv_bytes]
+        if previous is not None:
+            pieces += [field_prefix(EVENT_PREV_KV, len(previous)), previous]
+        pieces[0] = field_prefix(WATCH_EVENTS, size_of(pieces))
+        return pack(pieces)
 
     def __repr__(self) -> str:
         kind = "delete" if self.is_delete else "put"

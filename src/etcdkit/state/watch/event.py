@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from io import BytesIO
 from typing import Final, Protocol
 
-from etcdkit.base.varint import encode_varint
+from etcdkit.state.mvcc.answer import Content, concat, join, size_of
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.response import ENVELOPE_BYTES_MAX, FRAGMENT
 
@@ -78,31 +78,21 @@ class WatchEvent:
         self.change = change
         self.revision = change.revision
         self.skip_bit = NO_DELETE if change.is_delete else NO_PUT
-        self._plain: bytes | None = None
-        self._with_previous: bytes | None = None
+        self._plain: Content | None = None
+        self._with_previous: Content | None = None
 
-    def encode(self) -> bytes:
+    def encode(self) -> Content:
         """Return the event as an element of WatchResponse.events."""
         data = self._plain
         if data is None:
-            body = self._body()
-            data = self._plain = b"\x5a" + encode_varint(len(body)) + body
+            data = self._plain = self.change.encode_event(None)
         return data
 
-    def encode_with_previous(self, source: ChangeSource) -> bytes:
+    def encode_with_previous(self, source: ChangeSource) -> Content:
         data = self._with_previous
         if data is None:
-            body = self._body()
-            previous = source.get_kv_at(self.change.key, self.revision - 1)
-            if previous is not None:
-                body += b"\x1a" + encode_varint(len(previous)) + previous
-            data = self._with_previous = b"\x5a" + encode_varint(len(body)) + body
+            data = self._with_previous = self.change.encode_event(source.get_kv_at(self.change.key, self.revision - 1))
         return data
-
-    def _body(self) -> bytes:
-        kv = self.change.kv_bytes
-        tag = b"\x08\x01\x12" if self.change.is_delete else b"\x12"
-        return tag + encode_varint(len(kv)) + kv
 
 
 class Unit:
@@ -110,9 +100,9 @@ class Unit:
 
     __slots__ = ("pieces", "size", "first_revision", "event_count")
 
-    def __init__(self, pieces: Sequence[bytes], first_revision: int, event_count: int) -> None:
+    def __init__(self, pieces: Sequence[Content], first_revision: int, event_count: int) -> None:
         self.pieces = pieces
-        self.size = sum(map(len, pieces)) + ENVELOPE_BYTES_MAX * len(pieces)
+        self.size = sum(map(size_of, pieces)) + ENVELOPE_BYTES_MAX * len(pieces)
         self.first_revision = first_revision
         self.event_count = event_count
 
@@ -129,7 +119,8 @@ class UnitBuilder:
         self._rest = BytesIO()  # its `getvalue` copies nothing
         self._event_count = 0
 
-    def add(self, chunks: list[bytes]) -> None:
+    def add(self, events: list[Content]) -> None:
+        chunks = list(map(join, events))
         self._event_count += len(chunks)
         self.size += sum(map(len, chunks))
         if self._fragment_bytes_max is None:
@@ -161,17 +152,17 @@ def encode_units(events: list[WatchEvent], bits: int, source: ChangeSource, frag
     chunks = (
         [event.encode_with_previous(source) for event in events] if bits & PREV_KV else [e.encode() for e in events]
     )
-    size = sum(map(len, chunks))
+    sizes = list(map(size_of, chunks))
     limit = min(fragment_bytes_max, UNIT_BYTES_MAX) if bits & FRAGMENTED else UNIT_BYTES_MAX
-    if size + ENVELOPE_BYTES_MAX <= limit:
-        return [Unit((b"".join(chunks),), events[0].revision, len(events))]
+    if sum(sizes) + ENVELOPE_BYTES_MAX <= limit:
+        return [Unit((concat(chunks),), events[0].revision, len(events))]
     return [
         _make_unit(chunks[start:stop], events[start].revision, bits, fragment_bytes_max)
-        for start, stop in _cut_at_revisions(events, chunks, limit)
+        for start, stop in _cut_at_revisions(events, sizes, limit)
     ]
 
 
-def _cut_at_revisions(events: list[WatchEvent], chunks: list[bytes], limit: int) -> list[tuple[int, int]]:
+def _cut_at_revisions(events: list[WatchEvent], sizes: list[int], limit: int) -> list[tuple[int, int]]:
     """Return index ranges that hold whole revisions and at most `limit` bytes, or one revision."""
     ranges = []
     start = 0  # of the unit
@@ -180,16 +171,18 @@ def _cut_at_revisions(events: list[WatchEvent], chunks: list[bytes], limit: int)
     for index, event in enumerate(events):
         if index and event.revision != events[index - 1].revision:
             boundary = index
-        size += len(chunks[index])
+        size += sizes[index]
         if size > limit and boundary > start:
             ranges.append((start, boundary))
             start = boundary
-            size = sum(map(len, chunks[start : index + 1]))
+            size = sum(sizes[start : index + 1])
     ranges.append((start, len(events)))
     return ranges
 
 
-def _make_unit(chunks: list[bytes], first_revision: int, bits: int, fragment_bytes_max: int) -> Unit:
+def _make_unit(chunks: list[Content], first_revision: int, bits: int, fragment_bytes_max: int) -> Unit:
+    if not bits & FRAGMENTED:
+        return Unit((concat(chunks),), first_revision, len(chunks))
     builder = UnitBuilder(bits, fragment_bytes_max)
     builder.add(chunks)
     return builder.finish(first_revision)

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from typing import Final
 
+from etcdkit.state.mvcc.answer import size_of
 from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, UnitBuilder, WatchEvent
 
 # Events that are encoded between two yields: about 2 ms with their previous values.
@@ -50,7 +51,7 @@ class LargeRevision:
         chunks = [event.encode_with_previous(self._source) if bits & PREV_KV else event.encode() for event in events]
         response.add(chunks)
         if group != next(iter(self._responses)):
-            self._room_bytes -= sum(map(len, chunks))
+            self._room_bytes -= sum(map(size_of, chunks))
             if self._room_bytes < 0:
                 self._room_bytes += response.size
                 self.postponed.add(group)

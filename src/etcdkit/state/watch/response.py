@@ -17,6 +17,7 @@ from functools import lru_cache
 from typing import Final
 
 from etcdkit.base.varint import encode_varint
+from etcdkit.state.mvcc.answer import Content, join, size_of
 
 CREATED: Final = b"\x18\x01"
 CANCELED: Final = b"\x20\x01"
@@ -35,21 +36,21 @@ class Fanout:
 
     __slots__ = ("head", "id_fields", "tail")
 
-    def __init__(self, head: bytes, id_fields: Sequence[bytes], tail: bytes) -> None:
+    def __init__(self, head: bytes, id_fields: Sequence[bytes], tail: Content) -> None:
         self.head = head
         self.id_fields = id_fields
         self.tail = tail
 
-    def __reduce__(self) -> tuple[type[Fanout], tuple[bytes, Sequence[bytes], bytes]]:
+    def __reduce__(self) -> tuple[type[Fanout], tuple[bytes, Sequence[bytes], Content]]:
         return (Fanout, (self.head, self.id_fields, self.tail))
 
     @property
     def message_bytes(self) -> int:
-        return len(self.head) + len(self.id_fields[0]) + len(self.tail)
+        return len(self.head) + len(self.id_fields[0]) + size_of(self.tail)
 
     def messages(self) -> list[bytes]:
         """Return one message per watcher."""
-        head, tail = self.head, self.tail
+        head, tail = self.head, join(self.tail)
         return [head + field + tail for field in self.id_fields]
 
 

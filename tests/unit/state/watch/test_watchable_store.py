@@ -588,3 +588,32 @@ def test_stream_closed_with_output_left_does_not_lag_for_ever() -> None:
     harness.watches.check_invariants()
     harness.settle()
     assert harness.watches.unsynced_count == 0
+
+
+def test_the_shortest_progress_interval_is_not_doubled_by_its_jitter() -> None:
+    harness = Harness(progress_interval_seconds=0.1)
+    stream = harness.open()
+    harness.create(stream, progress_notify=True)
+    for tick in range(21):
+        harness.watches.tick(tick / 10)
+    harness.settle()
+
+    assert harness.lines(stream) == ["rev=1 w0 created"] + ["rev=1 w0"] * 20
+
+
+def test_large_values_reach_the_transport_without_a_copy() -> None:
+    for count, size in ((1, 5000), (3, 5000), (3, 500_000)):
+        harness = Harness()
+        harness.store.put(b"a", bytes(size))
+        harness.create(harness.open(), prev_kv=True)
+        harness.settle()
+        for _ in range(count):
+            harness.store.put(b"a", bytes(size))
+        changes = harness.store.take_changes()
+        harness.watches.notify(changes)
+        ((_, items),) = harness.watches.take_output()
+        sent = {id(piece) for item in items for piece in item.tail}
+        events = [e for item in items for e in rpc_pb2.WatchResponse.FromString(item.messages()[0]).events]
+
+        assert all(id(change.kv_bytes) in sent for change in changes)
+        assert [(len(event.kv.value), len(event.prev_kv.value)) for event in events] == [(size, size)] * count
