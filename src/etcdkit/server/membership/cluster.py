@@ -93,15 +93,16 @@ class ClusterAdministration:
         self.leader_placement = LeaderPlacement(
             environment, settings, membership, raft=raft, writes=raft_loop.writes, transfer=self.leader_transfer
         )
-        self._watch_versions(environment, settings, raft)
+        self._watch_versions(environment, settings, raft, peers)
 
-    def _watch_versions(self, environment: Environment, settings: ServerSettings, raft: RaftNode) -> None:
+    def _watch_versions(self, environment: Environment, settings: ServerSettings, raft: RaftNode, peers: Peers) -> None:
         log, fetch, timeout_seconds = environment.log, environment.fetch, settings.request_timeout_seconds
         self.versions = VersionMonitor(
             raft=raft,
             membership=self._membership,
             publisher=self._publisher,
             ask_versions=PeerVersions(fetch, timeout_seconds=timeout_seconds),
+            stream_version=peers.network.server_version,
             member_id=self._member_id,
             log=log,
         )

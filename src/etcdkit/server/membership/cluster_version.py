@@ -2,6 +2,8 @@
 
     new leader, then every 4 s:  /version of all members -> the oldest -> proposed if that is an upgrade
 
+While all members have this version, and the cluster has it, too, nobody is asked.
+
 If a member does not answer, the version does not change; but a cluster without a version gets the lowest possible one,
 so that members can join it. The version never goes down, except to the target of a downgrade. A leader of 3.5
 waits with that until a member has the target version; a later one does it at once, so that older members can start.
@@ -48,7 +50,10 @@ class VersionMonitor:
         ask_versions: AskVersions,
         member_id: int,
         log: logging.Logger,
+        stream_version: Callable[[int], str | None] = lambda member_id: None,
     ) -> None:
+        """`stream_version` returns the version that a member named when its stream was opened."""
+        self._stream_version = stream_version
         self._raft = raft
         self._membership = membership
         self._publisher = publisher
@@ -75,7 +80,7 @@ class VersionMonitor:
 
     async def look(self) -> None:
         """Check now, if this member leads. Return after a new version was applied, or its proposal has failed."""
-        if not self._raft.is_leader:
+        if not self._raft.is_leader or self._is_settled():
             return
         behavior = self._membership.behavior
         decided = decide_version(await self._ask_everybody(), behavior.version, self._log)
@@ -92,6 +97,14 @@ class VersionMonitor:
             current=parse_version(current), decided=decided, downgrade_target=target
         ):
             await self._set_version(decided.full)
+
+    def _is_settled(self) -> bool:
+        """Return whether no answer could change the version or cause a warning. To ask costs a TLS handshake each."""
+        membership = self._membership
+        if membership.downgrade_target or membership.version != membership.behavior.cluster_version:
+            return False
+        others = [member.id for member in membership.get_members() if member.id != self._member_id]
+        return all(self._stream_version(member_id) == membership.behavior.version for member_id in others)
 
     async def _ask_everybody(self) -> dict[int, str | None]:
         others = [member for member in self._membership.get_members() if member.id != self._member_id]

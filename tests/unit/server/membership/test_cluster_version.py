@@ -31,11 +31,13 @@ class Monitor:
         self.asked: list[list[int]] = []
         self.failure: EtcdError | None = None
         self.lines = Lines()
+        self.stream_versions: dict[int, str] = {}
         self.monitor = VersionMonitor(
             raft=cluster,
             membership=cluster.membership,
             publisher=self,
             ask_versions=self.ask,
+            stream_version=self.stream_versions.get,
             member_id=1,
             log=logger_with(self.lines),
         )
@@ -201,3 +203,25 @@ def test_what_stands_out_is_logged() -> None:
         | about
         | {"remote-member-version": "x", "error": "x is not in dotted-tri format"},
     ]
+
+
+@pytest.mark.parametrize(
+    ("before", "streams", "is_asked"),
+    [
+        ("3.5.0", {2: VERSION, 3: VERSION}, False),
+        ("3.5.0", {2: VERSION, 3: "3.6.1"}, True),
+        ("3.5.0", {2: VERSION}, True),
+        ("3.4.0", {2: VERSION, 3: VERSION}, True),
+    ],
+)
+def test_nobody_is_asked_while_all_have_the_clusters_version(tmp_path, before, streams, is_asked) -> None:
+    async def scenario() -> None:
+        async with open_cluster(tmp_path, MEMBERS) as cluster:
+            cluster.membership.set_version(before, mirror=True)
+            monitor = Monitor(cluster, {2: VERSION, 3: VERSION})
+            monitor.stream_versions.update(streams)
+            await monitor.monitor.look()
+
+            assert bool(monitor.asked) == is_asked
+
+    run(scenario())
