@@ -246,16 +246,7 @@ def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
             # It crashes as a learner, most often before its log has an entry.
             wait_until((ours.data_dir / "member/wal").exists, seconds=0.005)
             ours.running.kill()
-            starts = ours.log.count("ready to serve client requests")
             ours.start()
-            wait_until(
-                lambda: (
-                    ours.log.count("ready to serve client requests") > starts or ours.running.process.poll() is not None
-                )
-            )
-            if ours.running.process.poll() is not None:  # it had not stored the cluster's version; now its log has it
-                assert "server version is lower than determined cluster version" in ours.log
-                ours.start()
             ids = site.wait_for_voters(3, without=ids["m1"])
             site.see_handover(ours, ids["m1"])
         assert '"reason":"--avoid-leadership"' in ours.log and PASSWORD not in ours.log

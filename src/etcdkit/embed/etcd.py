@@ -134,7 +134,8 @@ class Etcd:
             from etcdkit.embed.auto_join.start import find_place
 
             return await find_place(self.config, self._log, tls, self._listeners)
-        return await decide_identity(self.config, self._log, tls.fetch)
+        identity = await decide_identity(self.config, self._log, tls.fetch)
+        return replace(identity, joined_version=TicketFile(self.config.member_path).load().version)
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:
         """Make exceptions of callbacks end the member; by default the loop only logs them."""

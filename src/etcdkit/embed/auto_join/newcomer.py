@@ -12,7 +12,7 @@ Rules
     twice: a member that shows the same ticket both times had no data in between.
   * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
     response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
-  * Nothing but the ticket is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
+  * No step is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
     response in any step only costs time.
 
 The same code runs in `etcd` (start.py) and in the simulator. Promotion follows after the start (promotion.py).
@@ -195,6 +195,7 @@ class Newcomer:
             raise MustWait(f"the cluster did not change its members: {error.text}") from None
         # Again: without this member, the others may have raised the cluster's version.
         version = await self._check_version(helper)
+        self._store.save(Tickets(self._ticket, version=version))
         log_info(self._log, "auto-join: starting as a learner", local_member_id=format_id(member_id))
         members = tuple(sorted(members, key=lambda member: member.id))
         joined = ExistingCluster(

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -25,6 +25,7 @@ FILE_NAME: Final = "auto-join.json"
 class Tickets:
     own: str = ""  # empty once this member has data
     founders: tuple[str, ...] = ()  # of all listed members at the founding; empty if this member joined later
+    version: str = ""  # with which it joined: a crash may come before its store knows the cluster's version
 
 
 class TicketStore(Protocol):
@@ -44,7 +45,7 @@ class TicketFile:
         """Return the tickets. A damaged file counts as none, which is safe: without a ticket, no id is taken."""
         try:
             record = json.loads(self._path.read_bytes())
-            return Tickets(str(record["ticket"]), tuple(map(str, record["founders"])))
+            return Tickets(str(record["ticket"]), tuple(map(str, record["founders"])), str(record["version"]))
         except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
             return Tickets()
 
@@ -54,7 +55,7 @@ class TicketFile:
             each.mkdir(mode=0o700, parents=True, exist_ok=True)
         temporary = self._path.with_suffix(".tmp")
         with temporary.open("w") as file:
-            json.dump({"ticket": tickets.own, "founders": tickets.founders}, file)
+            json.dump({"ticket": tickets.own, "founders": tickets.founders, "version": tickets.version}, file)
             file.flush()
             os.fsync(file.fileno())
         temporary.replace(self._path)
@@ -70,4 +71,4 @@ def give_up_ticket(store: TicketStore) -> None:
     """The member has a log now. If it loses that, its ticket must prove nothing."""
     tickets = store.load()
     if tickets.own:
-        store.save(Tickets(founders=tickets.founders))
+        store.save(replace(tickets, own=""))

@@ -57,6 +57,7 @@ class Identity:
         None  # Ids from the existing cluster; None for a new cluster, and on a restart.
     )
     is_new_cluster: bool = True  # False: this member joined an existing cluster; an empty log waits for its leader.
+    joined_version: str = ""  # On a restart: the version with which it joined, if that is known.
 
     def new_cluster(self) -> NewCluster:
         """Return the new cluster that these settings describe."""
@@ -268,6 +269,7 @@ def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, uns
         entries=contents.entries,
         v2store=v2store,
         is_new=False,
+        joined_version=identity.joined_version,
         is_snapshot_unsaved=snapshot is of_store,
     )
 

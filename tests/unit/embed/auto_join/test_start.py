@@ -41,13 +41,13 @@ def test_a_password_is_read_however_it_was_saved(tmp_path, saved):
     assert read_password(str(tmp_path / "password")) == b" a b"
 
 
-def test_a_member_with_data_keeps_only_the_founders_tickets(tmp_path):
+def test_a_member_with_data_gives_up_only_its_own_ticket(tmp_path):
     file = TicketFile(tmp_path / "data" / "member")
-    file.save(Tickets("a", ("a", "b")))
+    file.save(Tickets("a", ("a", "b"), "3.6.0"))
 
     give_up_ticket(file)
 
-    assert file.load() == Tickets("", ("a", "b"))
+    assert file.load() == Tickets("", ("a", "b"), "3.6.0")
 
 
 @pytest.mark.parametrize("content", [b"", b"\0\0", b"[]", b'{"ticket":"a"}', b"\xff"])
