@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
+from tests.clients.machine import go_etcd
 from tests.compat.auth_operations import Player, Seen, Step, generate
 from tests.compat.both import path_of
 from tests.ours import ours_binary
@@ -40,7 +41,8 @@ def state_of(player: Player) -> tuple[int, int, bytes]:
 @pytest.mark.parametrize("seed", [3])
 def test_a_mixed_cluster_stays_one(tmp_path: Path, seed: int) -> None:
     """m0 is real, m1 and m2 take turns; each step goes to another member, with the token of whichever gave it."""
-    with start_reference_cluster(tmp_path, 3, flags=("--bcrypt-cost=4",)) as cluster:
+    real = go_etcd("3.5.36") / "etcd"  # Hash of 3.5.1 lacks the client URLs
+    with start_reference_cluster(tmp_path, 3, binaries=[real] * 3, flags=("--bcrypt-cost=4",)) as cluster:
         cluster.members[1].restart(binary=ours_binary("etcd"))
         cluster.members[2].restart(binary=ours_binary("etcd"))
         players = [Player(member.endpoint) for member in cluster.members]

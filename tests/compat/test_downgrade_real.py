@@ -14,6 +14,7 @@ import pytest
 
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
+from tests.clients.machine import go_etcd
 from tests.compat.both import Client, Starter, run_on_both, run_restarting
 from tests.compat.mixed import move_leader, start_mixed_cluster
 from tests.patience import PATIENCE_SECONDS
@@ -67,7 +68,7 @@ def test_what_may_be_asked_and_how_it_is_refused(tmp_path: Path) -> None:
             seen.append(client.call("Maintenance/Hash", pb.HashRequest(), pb.HashResponse).hash)
             return seen
 
-    both = run_on_both(tmp_path, script)
+    both = run_on_both(tmp_path, script, real=go_etcd("3.5.36") / "etcd")  # Hash of 3.5.1 lacks the client URLs
     assert both.ours == both.theirs
 
 

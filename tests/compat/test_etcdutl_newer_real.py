@@ -47,7 +47,8 @@ MIGRATIONS: Final = [
     "migrate --data-dir=data.etcd --target-version=3.5",
     "migrate --data-dir=data.etcd --target-version=3.4",
     "migrate --data-dir=data.etcd --target-version=3.7",
-    "migrate --data-dir=data.etcd --target-version=3.7 --force",
+    "migrate --data-dir=data.etcd --target-version=3.8",
+    "migrate --data-dir=data.etcd --target-version=3.8 --force",
     "migrate --data-dir=data.etcd --target-version=3.6.0",
     "migrate --data-dir=data.etcd --target-version=x",
     "migrate --data-dir=nothing --target-version=3.6",
@@ -96,8 +97,9 @@ def test_hashes_are_told_alike(line: str, copy: Path) -> None:
 @pytest.mark.parametrize("line", MIGRATIONS)
 def test_a_migration_says_the_same(line: str, copy: Path, tmp_path: Path) -> None:
     other = Path(shutil.copytree(copy, tmp_path / "other"))
+    judge = go_etcd("3.7.4") / "etcdutl" if re.search(r"=3\.[78]", line) else newer("etcdutl")
 
-    assert run(ours_binary("etcdutl"), line, copy) == run(newer("etcdutl"), line, other)
+    assert run(ours_binary("etcdutl"), line, copy) == run(judge, line, other)
 
 
 def test_a_migrated_member_goes_on_in_3_6_and_the_way_back_is_judged_alike(copy: Path, tmp_path: Path) -> None:

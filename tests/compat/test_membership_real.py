@@ -15,6 +15,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents
+from tests.clients.machine import go_etcd
 from tests.compat.both import Client, run_on_both
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, reference_binary
@@ -176,7 +177,7 @@ def test_a_learner_comes_and_goes(tmp_path: Path) -> None:
             seen.append(told(update(client, me, server.peer_url, "http://127.0.0.1:7"), names))
             return seen
 
-    both = run_on_both(tmp_path, script)
+    both = run_on_both(tmp_path, script, real=go_etcd("3.5.36") / "etcd")  # 3.5.1 stores no client URLs
 
     assert both.ours == both.theirs
 

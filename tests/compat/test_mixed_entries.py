@@ -10,6 +10,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.clients.machine import go_etcd
 from tests.compat.both import Client
 from tests.compat.mixed import (
     OURS,
@@ -18,12 +19,11 @@ from tests.compat.mixed import (
     binary_of,
     move_leader,
     remove_member,
-    start_mixed_cluster,
     wait_agreed,
 )
 from tests.compat.test_log_of_a_real_etcd import NESTED_MAX, REQUESTS, STRANGE, nested_put
 from tests.patience import PATIENCE_SECONDS
-from tests.reference_cluster import ClusterMember, RunningCluster
+from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
 # Without the check a change of membership need not wait for five seconds of quiet connections.
 FLAGS = ("--strict-reconfig-check=false",)
@@ -54,7 +54,10 @@ def wait_same(cluster: RunningCluster) -> None:
 def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
     """All are sent to a real member: it writes them itself, or forwards what it made of them to a leader of ours."""
     rng = random.Random(4)
-    with start_mixed_cluster(tmp_path, (REAL, OURS, REAL), flags=FLAGS) as cluster:
+    binaries = {REAL: go_etcd("3.5.36") / "etcd", OURS: binary_of(OURS)}  # Hash of 3.5.1 lacks the client URLs
+    with start_reference_cluster(
+        tmp_path, 3, binaries=[binaries[kind] for kind in (REAL, OURS, REAL)], flags=FLAGS
+    ) as cluster:
         real, ours, _ = cluster.members
         move_leader(cluster, ours if leads == OURS else real)
         wait_same(cluster)
@@ -77,6 +80,6 @@ def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
         # A new member of each kind gets it all from the leader, whichever that is.
         for kind in (OURS, REAL):
             cluster.wait_until_healthy()
-            member = cluster.add_member(binary=binary_of(kind), flags=FLAGS)
+            member = cluster.add_member(binary=binaries[kind], flags=FLAGS)
             wait_same(cluster)
             remove_member(cluster, member)

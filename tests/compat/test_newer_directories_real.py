@@ -1,14 +1,18 @@
-"""Our member on the files of etcd 3.6 and 3.7: it refuses them without harm, and takes them after a downgrade."""
+"""Our member on the files of etcd 3.6 and 3.7: as 3.5 it refuses them without harm, until they are downgraded."""
 
 import subprocess
 import urllib.request
 
 import pytest
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
+from etcdkit.pb.rpc_pb2 import DowngradeRequest
 from tests.clients.machine import go_etcd
+from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
 KEYS = 20
@@ -50,7 +54,7 @@ def test_a_refused_start_changes_nothing(tmp_path, version):
 
         for flags in ([], ["--force-new-cluster"]):
             member.log_path.write_text("")
-            member.restart(binary=ours_binary("etcd"), flags=flags, wait=False)
+            member.restart(binary=ours_binary("etcd"), flags=["--behave-as=3.5", *flags], wait=False)
             assert member.running.process.wait(PATIENCE_SECONDS) == 1
             said = member.log_path.read_text()
             assert f"determined-cluster-version: {version[:3]}" in said and "damaged" not in said
@@ -91,8 +95,31 @@ def test_our_snapshot_does_not_keep_the_storage_version_of_a_restored_one(tmp_pa
         put_keys(member)
         cluster.wait_until(lambda: "updated storage version" in member.log_path.read_text())
         save_and_restore("theirs", ours_binary("etcdutl"))
-        member.restart(binary=ours_binary("etcd"))
+        member.restart(binary=ours_binary("etcd"), flags=["--behave-as=3.5"])
         save_and_restore("ours", go_etcd("3.6.17") / "etcdutl")
-        member.restart(binary=go_etcd("3.6.17") / "etcd")
+        member.restart(binary=go_etcd("3.6.17") / "etcd", flags=[])
 
         assert count_keys(member) == KEYS
+
+
+@pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
+def test_downgrades_are_answered_alike(tmp_path, version):
+    """Up to the moment at which the cluster version falls, and after it."""
+    lower = f"3.{int(version[2]) - 1}"
+
+    def ask(server, action, target=""):
+        with RpcClient([server.endpoint], command_timeout=PATIENCE_SECONDS) as client:
+            try:
+                return client.maintenance.downgrade(DowngradeRequest(action=action, version=target)).version
+            except EtcdError as error:
+                return error.code, error.text
+
+    def answers(name, binary, flags):
+        with start_reference_etcd(tmp_path, name=name, binary=binary, flags=flags) as server:
+            found = [ask(server, "CANCEL"), ask(server, "VALIDATE", "3.4"), ask(server, "VALIDATE", lower)]
+            assert ask(server, "ENABLE", lower) in (version[:3], lower)
+            wait_until("the fall", lambda: "is ready to downgrade" in (tmp_path / f"{name}.log").read_text())
+            return [*found, ask(server, "ENABLE", lower), ask(server, "VALIDATE", f"3.{int(version[2]) - 2}")]
+
+    theirs = answers("theirs", go_etcd(version) / "etcd", [])
+    assert answers("ours", ours_binary("etcd"), [f"--behave-as={version[:3]}"]) == theirs
