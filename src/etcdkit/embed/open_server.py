@@ -117,10 +117,10 @@ def open_files(
         opened.callback(backend.close)
         check_backend(recovered, backend)
         config = settle_version(config, recovered, backend)
-        if config.behavior.has_v2_api:
-            check_v2_content(recovered, config.v2_deprecation, log)
-        else:
+        if not config.behavior.has_v2_api:
             check_v2_flags(config)
+        if config.behavior.has_v2_api or config.may_drop_v2_content:
+            check_v2_content(recovered, config.v2_deprecation, log)
         if config.force_new_cluster and not recovered.is_new:
             force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)

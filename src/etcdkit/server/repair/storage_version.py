@@ -151,7 +151,9 @@ def migrate(
             is_forced = False
     write_version(data_dir, target)
     if not is_forced:
-        log("info", "updated storage version", {"new-storage-version": target.stored})
+        step = 1 if target > current else -1
+        for minor in range(current.minor + step, target.minor + step, step):
+            log("info", "updated storage version", {"new-storage-version": Version(target.major, minor).stored})
     elif target == OLDEST:
         log("warn", "forcefully cleared storage version", {})
     else:

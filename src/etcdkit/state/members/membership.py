@@ -187,6 +187,15 @@ class ClusterMembership:
         changed = member.with_attributes(name, list(client_urls))
         self._v2store.set(f"{MEMBERS_PREFIX}/{format_id(member_id)}/attributes", changed.attributes_json())
         self._keep(changed, mirror=mirror)
+        if mirror:
+            self._complete_records()
+
+    def _complete_records(self) -> None:
+        """Store the attributes that an earlier release, or etcd 3.5.1, has kept only in the v2 store."""
+        for member in self.get_members():
+            stored = self._backend.get(buckets.MEMBERS, format_id(member.id).encode()) or b""
+            if member.client_urls and b'"clientURLs"' not in stored:
+                self._keep(member, mirror=True)
 
     def set_version(self, version: str, *, mirror: bool) -> None:
         """Store the version that the cluster agreed on. Raise StorageError if this member is too old for it.

@@ -196,6 +196,11 @@ def test_a_restore_keeps_its_version_unless_another_is_given(tmp_path, is_from_d
     for name in ("same", "older"):
         restore_into(tmp_path / name, source)
 
+    async def before_an_election():
+        async with running_server(tmp_path / "same", elect=False) as (server, _):
+            return server.membership.version
+
+    assert run(before_an_election()) == "3.7.0", "a leader of Go's etcd proposes no version after a restore"
     assert start(tmp_path / "same") == ("3.7", "3.7.0", b"3.7.0")
     with pytest.raises(StorageError, match="lower than determined"):
         start(tmp_path / "same", behave_as="3.5")

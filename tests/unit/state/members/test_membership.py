@@ -105,6 +105,15 @@ def test_published_attributes_reach_the_bucket(books: Books) -> None:
     assert books.v2store.find_value("/0/members/a1/attributes") == '{"name":"one","clientURLs":["http://c:1"]}'
 
 
+def test_a_publication_completes_the_records_of_an_earlier_release(books: Books) -> None:
+    for member in (ONE, TWO):
+        books.membership.add_member(member, mirror=True)
+    books.membership.update_attributes(ONE.id, "one", ["http://c:1"], mirror=False)
+    books.membership.update_attributes(TWO.id, "two", ["http://c:2"], mirror=True)
+
+    assert list(map(Member.from_json, books.bucket(buckets.MEMBERS).values())) == books.membership.get_members()
+
+
 def test_the_late_word_of_a_removed_member_is_ignored_that_of_a_stranger_is_not(books: Books) -> None:
     books.membership.add_member(ONE, mirror=True)
     books.membership.remove_member(ONE.id, mirror=True)
