@@ -71,21 +71,8 @@ class Snapshots:
             is_log_needed=self._sender.is_log_needed,
             schedule=raft_loop.schedule,
         )
-        self._creator = SnapshotCreator(
-            snapshot_count=settings.entries_per_snapshot,
-            max_wals=settings.max_wals,
-            max_snapshots=settings.max_snapshots,
-            last_index=recovered.snapshot.index,
-            backend=backend,
-            v2store=state.v2store,
-            wal=recovered.wal,
-            snapshotter=recovered.snapshotter,
-            raft=raft,
-            log_compactor=self._log_compactor,
-            disk=environment.disk,
-            schedule=raft_loop.schedule,
-            on_failure=raft_loop.fail,
-            log=environment.log,
+        self._creator = _make_creator(
+            environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
         )
         self._creator.is_wanted = recovered.is_snapshot_unsaved
         self._cut_index = 0  # the log up to here may have v2 requests, and is removed after the snapshot
@@ -148,3 +135,31 @@ class Snapshots:
         finally:
             self.installing -= 1
         done()
+
+
+def _make_creator(
+    environment: Environment,
+    settings: ServerSettings,
+    recovered: Recovered,
+    backend: ServerBackend,
+    state: StateMachine,
+    raft: RaftNode,
+    raft_loop: RaftLoop,
+    log_compactor: LogCompactor,
+) -> SnapshotCreator:
+    return SnapshotCreator(
+        snapshot_count=settings.entries_per_snapshot,
+        max_wals=settings.max_wals,
+        max_snapshots=settings.max_snapshots,
+        last_index=recovered.snapshot.index,
+        backend=backend,
+        v2store=state.v2store,
+        wal=recovered.wal,
+        snapshotter=recovered.snapshotter,
+        raft=raft,
+        log_compactor=log_compactor,
+        disk=environment.disk,
+        schedule=raft_loop.schedule,
+        on_failure=raft_loop.fail,
+        log=environment.log,
+    )
