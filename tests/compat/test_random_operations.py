@@ -1,10 +1,11 @@
-"""The same random operations against the real etcd 3.5.1 and ours: answers, codes and texts, field by field.
+"""The same random operations on the real etcd 3.5.1, 3.6 and 3.7 and ours: answers, codes and texts, field by field.
 
 Both servers run one after the other with the same name, ports and token, so that ids, headers and Hash() agree too.
 """
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from etcdkit.base.errors import OUT_OF_RANGE
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
+from tests.compat.both import NEWER_VERSIONS, run_on_version
 from tests.compat.operations import Operation, generate
 from tests.compat.transcript import Reply, record
 from tests.ours import ours_binary
@@ -60,6 +62,18 @@ def test_the_whole_store_has_the_same_hash(tmp_path: Path, seed: int) -> None:
     for name in ("real", "ours"):
         export_data_dir(DataDir(tmp_path / "first/default.etcd"), tmp_path / name / "default.etcd")
     _compare(tmp_path, seed, [*generate(seed, OPERATIONS_PER_SEED, compactions=False), HASH_KV, HASH], ports)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", NEWER_VERSIONS)
+@pytest.mark.parametrize("seed", range(1, int(os.environ.get("ETCDKIT_COMPAT_SEEDS", "2")) + 1))
+def test_same_answers_as_the_version_that_we_behave_as(tmp_path, version, seed):
+    operations = [*generate(seed, OPERATIONS_PER_SEED), HASH_KV, HASH]
+
+    both = run_on_version(tmp_path, version, lambda server: record(server.endpoint, operations, is_newer=True))
+
+    for number, (operation, expected, actual) in enumerate(zip(operations, both.theirs, both.ours, strict=True)):
+        assert actual == expected, f"operation {number}: {operation.text}\n-- real --\n{expected}\n-- ours --\n{actual}"
 
 
 def _compare(tmp_path: Path, seed: int, operations: list[Operation], ports: tuple[int, int] | None = None) -> None:

@@ -42,6 +42,9 @@ class Behavior(NamedTuple):
     # What clients see
     not_capable_code: int = UNAVAILABLE  # of the errors for a learner, for a replay, and for an unknown cluster version
     checks_sort_order: bool = False
+    checks_txn_in_order: bool = False  # else all puts before all ranges; it decides which error a Txn gets
+    checks_lease_first: bool = False  # in a put of a Txn; else whether its key exists
+    keys_only_drops_lease: bool = False  # unless the sort target is the value
     checks_client_api_version: bool = False
     translates_maintenance_errors: bool = False  # else those of authentication have the code Unknown
     shows_root_permission: bool = False  # RoleGet of root: all keys, whatever was granted
@@ -95,6 +98,7 @@ V3_6: Final = V3_5._replace(
     # What clients see
     not_capable_code=FAILED_PRECONDITION,
     checks_sort_order=True,
+    checks_txn_in_order=True,
     checks_client_api_version=True,
     translates_maintenance_errors=True,
     shows_root_permission=True,
@@ -121,6 +125,8 @@ V3_7: Final = V3_6._replace(
     # The cluster and its files
     # Flags and their defaults
     # What clients see
+    checks_lease_first=True,
+    keys_only_drops_lease=True,
     is_auth_status_public=True,
     has_request_metrics=True,
     # Output of etcdctl and etcdutl

@@ -46,6 +46,7 @@ def build_state(
         lessor,
         are_compactions_hashed=settings.compact_hash_check_enabled or settings.behavior.hashes_all_compactions,
         slice_kvs=environment.slice_kvs,
+        behavior=settings.behavior,
     )
     store.restore()
     lessor.bind(store)

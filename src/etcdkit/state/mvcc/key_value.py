@@ -87,10 +87,12 @@ def field_prefix(tag: bytes, size: int) -> bytes:
     return tag + encode_varint(size)
 
 
-def without_value(stored: bytes) -> bytes:
+def without_value(stored: bytes, drops_lease: bool = False) -> bytes:
     """Return a KeyValue without its value, as keys_only asks."""
     kv = KeyValue.FromString(stored)
     kv.ClearField("value")
+    if drops_lease:
+        kv.ClearField("lease")
     return kv.SerializeToString()
 
 

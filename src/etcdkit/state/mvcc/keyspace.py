@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeVar
 
+from etcdkit.base.behavior import Behavior
 from etcdkit.base.errors import Compacted
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.change import Change
@@ -29,7 +30,11 @@ Result = TypeVar("Result")
 class Keyspace:
     """Index, backend and revisions."""
 
-    def __init__(self, backend: BucketStore, slice_kvs: int) -> None:
+    def __init__(self, backend: BucketStore, slice_kvs: int, behavior: Behavior) -> None:
+        # Members may differ in these: they change responses only, such as the error of a Txn that fails on all.
+        self.checks_txn_in_order: Final = behavior.checks_txn_in_order
+        self.checks_lease_first: Final = behavior.checks_lease_first
+        self.keys_only_drops_lease: Final = behavior.keys_only_drops_lease
         self.backend: Final = backend
         self.slice_kvs: Final = slice_kvs  # A revision with more changes is large.
         self.index: Final = Index()

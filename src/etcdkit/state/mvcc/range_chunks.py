@@ -83,7 +83,7 @@ def _read_chunk(view: ReadView, records: list[bytes], revision: int, *, keys_onl
         for kv in view.read_some(records[len(kvs) : len(kvs) + group], revision):
             if size >= CHUNK_BYTES:
                 break
-            kvs.append(without_value(kv) if keys_only else kv)
+            kvs.append(without_value(kv, view.keyspace.keys_only_drops_lease) if keys_only else kv)
             size += len(kv)
         group = min(2 * group, GROUP_RECORDS_MAX)
     pieces: list[bytes] = []

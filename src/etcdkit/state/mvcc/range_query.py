@@ -41,15 +41,16 @@ _second: Final = itemgetter(1)
 class RangeQuery:
     """The options of one RangeRequest."""
 
-    __slots__ = ("limit", "is_filtered", "order", "target", "keys_only", "_request")
+    __slots__ = ("limit", "is_filtered", "order", "target", "keys_only", "_drops_lease", "_request")
 
-    def __init__(self, request: RangeRequest) -> None:
+    def __init__(self, request: RangeRequest, keys_only_drops_lease: bool = False) -> None:
         self._request = request
         self.limit = request.limit if request.limit > 0 else 0  # 0: no limit
         self.is_filtered = has_filters(request)
         self.order: int = request.sort_order
         self.target: int = request.sort_target
         self.keys_only = request.keys_only
+        self._drops_lease = keys_only_drops_lease and self.target != RangeRequest.VALUE
 
     @property
     def fetch_limit(self) -> int:
@@ -75,7 +76,7 @@ class RangeQuery:
             for part in _light_slices(stored, slice_kvs):
                 if pieces:
                     yield
-                add_kvs(pieces, RANGE_KVS, [without_value(kv) for kv in part])
+                add_kvs(pieces, RANGE_KVS, [without_value(kv, self._drops_lease) for kv in part])
         else:
             at = 0
             while at < len(stored):

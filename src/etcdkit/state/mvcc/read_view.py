@@ -67,7 +67,7 @@ class ReadView:
         if request.count_only:
             content = encode_tail((yield from self.count_steps(key, range_end, revision)), False)
         else:
-            query = RangeQuery(request)
+            query = RangeQuery(request, self.keyspace.keys_only_drops_lease)
             limit = query.fetch_limit
             step = min(limit or self.slice_kvs, self.slice_kvs)
             if step != limit and range_end and self.keyspace.index.count_all(key, end_of(range_end)) > step:

@@ -27,6 +27,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing
 from typing import Final
 
+from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.pb.rpc_pb2 import CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
 from etcdkit.state.mvcc import restore, txn
@@ -58,12 +59,13 @@ class Store:
         *,
         are_compactions_hashed: bool = False,
         slice_kvs: int = SLICE_KVS,
+        behavior: Behavior = V3_5,
     ) -> None:
         """`are_compactions_hashed`: read all compacted records once more, to compare them between members.
 
         `slice_kvs`: the keys in one slice of a long transaction, a deletion, or the events of a revision.
         """
-        self._keyspace: Final = Keyspace(backend, slice_kvs)
+        self._keyspace: Final = Keyspace(backend, slice_kvs, behavior)
         self._lessor: Final[LeaseAttachments] = lessor if lessor is not None else NoLeases()
         self._are_compactions_hashed: Final = are_compactions_hashed
         self.backend: Final = backend
@@ -108,7 +110,7 @@ class Store:
         if not (request.prev_kv or request.ignore_value or request.ignore_lease):
             return self.put(request.key, request.value, request.lease)
         write = self._write_now()
-        write.check_lease(request.lease)  # etcd checks the lease first here, and the key first in a transaction
+        write.check_lease(request.lease)  # etcd checks the lease first here, in a transaction only from 3.7 on
         write.check_put(request)
         content = write.apply_put(request)
         return Answer(write.end(), content)

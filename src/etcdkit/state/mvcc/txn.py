@@ -2,7 +2,7 @@
 
     choose   every compare, nested ones too, is made against the state before the transaction; this gives one flat list
              of operations, with marks where a nested transaction begins and ends
-    check    everything that could fail: first all puts, then all ranges, as etcd does. Nothing is written yet
+    check    everything that could fail: in order, or as etcd 3.5 all puts before the ranges. Nothing is written yet
     execute  in order; each operation sees the ones before it. A transaction that writes cannot fail any more
 
 A transaction gets a read view if it has only ranges, and a write transaction otherwise. There is no recursion, because
@@ -150,6 +150,8 @@ def _check(view: ReadView, ops: list[Op]) -> None:
         if op.kind == PUT:
             assert isinstance(view, WriteTxn)
             view.check_put(op.request)
+        elif op.kind == RANGE and view.keyspace.checks_txn_in_order and op.request.revision:
+            view.check_revision(op.request.revision)
     for op in ops:
         if op.kind == RANGE and op.request.revision:
             view.check_revision(op.request.revision)

@@ -55,6 +55,8 @@ class WriteTxn(ReadView):
     # -- requests
 
     def check_put(self, request: PutRequest) -> None:
+        if self.keyspace.checks_lease_first:
+            self.check_lease(request.lease)
         if (request.ignore_value or request.ignore_lease) and self.find(request.key) is None:
             raise KeyNotFound
         self.check_lease(request.lease)
