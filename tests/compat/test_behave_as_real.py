@@ -30,6 +30,8 @@ pytestmark = pytest.mark.slow
 
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
 IN_TXN = pb.TxnRequest(failure=[pb.RequestOp(request_range=UNKNOWN_ORDER)])
+FAULTY_PUT = pb.RequestOp(request_put=pb.PutRequest(key=b"missing", ignore_value=True, lease=9))
+FAULTY_RANGE = pb.RequestOp(request_range=pb.RangeRequest(key=b"a", revision=99))
 GATEWAY = (
     Request("/v3/kv/put", '{"key":"YQ","value":"Y-Q_"}'),
     Request("/v3/kv/range", '{"key":"YQ=="}'),
@@ -100,6 +102,8 @@ def script(server):
     with Client(server.endpoint) as client:
         seen.order = [client.status("KV/Range", UNKNOWN_ORDER.SerializeToString())]
         seen.order.append(client.status("KV/Txn", IN_TXN.SerializeToString()))
+        faulty = [pb.TxnRequest(success=ops) for ops in ([FAULTY_PUT], [FAULTY_RANGE, FAULTY_PUT])]
+        seen.txn_errors = [client.status("KV/Txn", txn.SerializeToString()) for txn in faulty]
         seen.client_version = ask_with_bad_version(client)
         seen.health = client.call("/grpc.health.v1.Health/List", pb.HashRequest(), health_pb2.HealthListResponse)
         watch_one_event(client)
@@ -119,7 +123,9 @@ def seen(request, tmp_path_factory):
     return run_on_version(tmp_path_factory.mktemp("faces"), request.param, script, flags=flags)
 
 
-@pytest.mark.parametrize("topic", ["gateway", "order", "client_version", "health", "auth", "gateway_with_auth"])
+@pytest.mark.parametrize(
+    "topic", ["gateway", "order", "txn_errors", "client_version", "health", "auth", "gateway_with_auth"]
+)
 def test_the_answers_are_the_same(seen, topic):
     assert getattr(seen.ours, topic) == getattr(seen.theirs, topic)
 
