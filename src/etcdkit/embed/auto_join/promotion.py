@@ -21,7 +21,7 @@ async def wait_promoted(server: Server, client: ClusterClient, log: logging.Logg
     async def promote() -> None:
         if not is_learner():
             return
-        # Only the leader knows whether a learner is ready. Other members would forward the request without its user.
+        # Only the leader knows whether a learner is ready. A forwarded request may lose its user on the way.
         leader = server.membership.find_member(server.raft.leader_id)
         failures = []
         for url in leader.client_urls if leader else ():
