@@ -11,9 +11,10 @@ publish             this member's name and client URLs
 from __future__ import annotations
 
 import asyncio
+from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.ids import RequestIdGenerator, format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
@@ -35,6 +36,8 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.versions import MinorVersion, parse_version
 from etcdkit.state.v2store import V2Store
+
+PUBLISH_RETRY_SECONDS: Final = 0.1
 
 
 class ClusterAdministration:
@@ -149,7 +152,7 @@ class ClusterAdministration:
             self.versions.wake()
 
     async def publish(self, name: str, client_urls: tuple[str, ...]) -> None:
-        """Publish this member's name and client URLs through raft; retry until it succeeds."""
+        """Publish this member's name and client URLs through raft; retry until it succeeds. Raise Stopped."""
         # Not from the membership: a member that has just joined knows the leader before it applies its own addition.
         attributes = Member(id=self._member_id, peer_urls=(), name=name, client_urls=client_urls)
         while True:
@@ -157,8 +160,12 @@ class ClusterAdministration:
             await self.versions.look()
             try:
                 await self._publisher.publish_attributes(attributes)
+            except Stopped:
+                raise
             except EtcdError as error:
                 log_warn(self._log, "failed to publish local member to cluster through raft", error=error.text)
+                # A member that is far behind refuses at once, and can catch up only if this task lets the loop go on.
+                await asyncio.sleep(PUBLISH_RETRY_SECONDS)
                 continue
             log_info(
                 self._log,

@@ -5,8 +5,11 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
 from starlette.responses import Response
 
+from etcdkit.base.errors import RequestTooManyRequests, Stopped
+from tests.patience import PATIENCE_SECONDS
 from tests.unit.embed.running_server import running_server
 from tests.unit.embed.server_with_peer import server_with_peer
 from tests.unit.event_loop import run, until
@@ -28,6 +31,31 @@ def test_a_leader_publishes_its_name_and_once_the_cluster_version(tmp_path: Path
             assert server.raft.last_index == log_end + 1, "the version is known by now"
 
     run(scenario())
+
+
+def test_a_refusal_at_once_does_not_keep_the_loop_from_going_on(tmp_path, monkeypatch):
+    refusals = []
+
+    async def refuse(self, attributes):
+        refusals.append(len(turns))
+        raise RequestTooManyRequests if len(refusals) < 3 else Stopped
+
+    async def count_turns():
+        while True:
+            turns.append(await asyncio.sleep(0.01))
+
+    async def scenario():
+        async with running_server(tmp_path) as (server, _):
+            monkeypatch.setattr(type(server.cluster._publisher), "publish_attributes", refuse)
+            counting = asyncio.ensure_future(count_turns())
+            with pytest.raises(Stopped):
+                await asyncio.wait_for(server.cluster.publish("one", ()), PATIENCE_SECONDS)
+            counting.cancel()
+
+    turns = []
+    run(scenario())
+
+    assert len(set(refusals)) == 3
 
 
 def test_without_a_leader_publishing_waits(tmp_path: Path) -> None:
