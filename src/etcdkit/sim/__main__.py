@@ -20,7 +20,19 @@ from etcdkit.sim.settings import has_auto_join
 # A long run says how far it is after so many.
 PROGRESS_SEEDS = 1_000
 # Event kinds of the summary line. They show whether the seeds caused enough faults.
-TOLD_KINDS = ("crash", "pause", "cut", "storm", "leader", "install", "conf", "stranded", "wipe", "disks lost")
+TOLD_KINDS = (
+    "crash",
+    "pause",
+    "cut",
+    "storm",
+    "leader",
+    "install",
+    "conf",
+    "version",
+    "stranded",
+    "wipe",
+    "disks lost",
+)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

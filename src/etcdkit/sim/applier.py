@@ -10,6 +10,7 @@ from etcdkit.server.consensus.interfaces import EntryApplier
 from etcdkit.sim.agreement import SharedHistory, V2Tree
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
+from etcdkit.state.request.proposal import MEMBERSHIP_KINDS, decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import KEYS_NAMESPACE
 from etcdkit.storage.backend.bucket_store import ServerBackend
@@ -33,6 +34,7 @@ class ReportingApplier:
         self._history = history
         self._member_id = member_id
         self._backend = backend
+        self._stored_index = backend.consistent_index  # at the start
         self.spent_seconds = 0.0
         self.slice_seconds = 0.0  # the virtual time of this turn; 0 if it has applied nothing
         self._is_early: Callable[[int], bool] = lambda index: False  # for the entry at this index
@@ -58,7 +60,12 @@ class ReportingApplier:
         if outcome is None:
             return None
         tree = read_v2_tree(self._v2store) if isinstance(outcome[1], V2Answer) else None
-        self._unsynced.append((entry, *outcome, tree))
+        request_id, result = outcome
+        if result is not None and entry.index <= self._stored_index and tree is None:
+            # A restart applies changes of the members again, while the store's revision is already newer.
+            assert decode_entry_data(entry.data).kind in MEMBERSHIP_KINDS
+            result = None
+        self._unsynced.append((entry, request_id, result, tree))
         if not self._backend.is_wal_unsynced:
             self.report()
         return outcome

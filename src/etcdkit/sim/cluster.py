@@ -65,6 +65,8 @@ class SimulatedCluster:
         self._absent_urls: set[str] = set()  # of members that were added and never start
         # Mean delays before a member that died by itself restarts; one of them is drawn.
         self.restart_seconds: tuple[float, ...] = (0.05, 1.0)
+        versions = settings.founding_versions
+        self.behave_as = dict(enumerate((max(versions), *versions))) if versions else {}  # see Context
         self._incarnations = 0
         self._hosts: dict[str, int] = {}  # host name -> member id
         self._streams: dict[int, tuple[int, WatchClient]] = {}  # stream -> (member, its client)
@@ -82,6 +84,8 @@ class SimulatedCluster:
             trace=trace,
             settings=settings,
             faults=faults,
+            behave_as=self.behave_as,
+            announced={},
             on_result=self._on_result,
             on_watch=self._on_watch,
         )

@@ -25,5 +25,7 @@ class Context:
     trace: Trace
     settings: Settings
     faults: Faults
+    behave_as: dict[int, str]  # the flag by member, at 0 that of all others; `auto` if it is missing
+    announced: dict[int, str]  # the version of each member's last process
     on_result: Callable[[int, Result], None]  # (operation number, result for its client)
     on_watch: Callable[[int, rpc_pb2.WatchResponse], None]  # (stream number in the cluster, one response)

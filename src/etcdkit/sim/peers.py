@@ -6,10 +6,9 @@ they are removed. An unknown member that sends something becomes known as a remo
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from etcdkit.base.version import VERSION
 from etcdkit.pb.raft_values import Message
 from etcdkit.sim.backend import Tables
 from etcdkit.sim.clock import ProcessLoop
@@ -33,8 +32,10 @@ class VirtualPeers:
         disk: Disk,
         *,
         on_send: Callable[[Sequence[Message]], None],
+        versions: Mapping[int, str],
     ) -> None:
-        """`on_send` sees all messages before they leave."""
+        """`on_send` sees all messages before they leave. `versions` are those that the members announce."""
+        self._versions = versions
         self._member_id = member_id
         self.receiver = receiver
         self._network = network
@@ -85,7 +86,7 @@ class VirtualPeers:
         return None if since is None else since - EXTRA_AGE_SECONDS
 
     def server_version(self, member_id: int) -> str | None:
-        return VERSION
+        return self._versions.get(member_id)
 
     async def close(self) -> None:
         self._known.clear()

@@ -10,14 +10,17 @@ from __future__ import annotations
 import logging
 import random
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.behavior import AUTO
+from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.invariant import MemberRemoved
 from etcdkit.embed.peer_api import build_peer_api
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import Message
+from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, prepare_backend
 from etcdkit.server.environment import Environment
 from etcdkit.server.requests.listener import ApiListener
@@ -89,6 +92,9 @@ class SimulatedProcess:
         """Recover the files and build the server, as embed.open_server does."""
         context, settings = self._context, self._context.settings
         recovered = self._recover()
+        behave_as = context.behave_as.get(self.member_id, context.behave_as.get(0, AUTO))
+        own = settle_version(_server_settings(settings, self.number, behave_as), recovered, self.backend)
+        context.announced[self.member_id] = own.behavior.version
         environment = Environment(
             loop=as_any(self.loop),
             wall_ns=context.schedule.wall_ns,
@@ -105,7 +111,7 @@ class SimulatedProcess:
         self.server = ObservedServer(
             context,
             environment,
-            _server_settings(context.settings, self.number),
+            own,
             recovered,
             self.backend,
             make_compactor(period_seconds=settings.auto_compaction_seconds, revisions=0, now=self.loop.time()),
@@ -165,7 +171,13 @@ class SimulatedProcess:
 
     def _connect(self, receiver: Receiver) -> Any:
         self.peers = VirtualPeers(
-            self.member_id, receiver, self._context.network, self.loop, self.disk, on_send=self._check_messages
+            self.member_id,
+            receiver,
+            self._context.network,
+            self.loop,
+            self.disk,
+            on_send=self._check_messages,
+            versions=self._context.announced,
         )
         return self.peers
 
@@ -184,7 +196,8 @@ class SimulatedProcess:
         server.fatal.add_done_callback(self._end)
         await server.start(listener)
         server.be_elected_soon()
-        await server.publish((f"http://member-{self.number}:2379",))
+        with suppress(Stopped):
+            await server.publish((f"http://member-{self.number}:2379",))
 
     def _end(self, fatal: Any) -> None:
         if isinstance(fatal.result(), MemberRemoved):
@@ -325,10 +338,11 @@ class SimulatedProcess:
         return self.disk.lose_power(self._rng) if power else 0
 
 
-def _server_settings(settings: Any, number: int) -> ServerSettings:
+def _server_settings(settings: Any, number: int, behave_as: str) -> ServerSettings:
     """Return the shipped settings, with limits so low that a short run reaches them."""
     return ServerSettings(
         name=f"m{number}",
+        behave_as=behave_as,
         avoid_leadership=number in settings.avoiding_leadership,
         slow_disk_handover_seconds=settings.slow_disk_handover_seconds,
         snapshot_count=settings.snapshot_count,

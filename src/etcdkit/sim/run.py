@@ -30,8 +30,9 @@ from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
-from etcdkit.sim.settings import Settings, choose_settings, has_auto_join, with_auto_join
+from etcdkit.sim.settings import Settings, choose_settings, has_auto_join, has_versions, with_auto_join, with_versions
 from etcdkit.sim.trace import Trace
+from etcdkit.sim.versions import VersionOperator
 from etcdkit.sim.watch_client import WatchClient
 from etcdkit.state.alarm import CORRUPT
 
@@ -93,6 +94,8 @@ class Run:
         chosen = choose_settings(random.Random(self._rng.random()))
         if has_auto_join(seed):
             chosen = with_auto_join(chosen, random.Random(f"auto-join {seed}"))
+        elif has_versions(seed):
+            chosen = with_versions(chosen, random.Random(f"versions {seed}"))
         self.settings = settings or chosen
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
@@ -120,12 +123,19 @@ class Run:
         rng = random.Random(self._rng.random())
         nemesis = AutoJoinNemesis(cluster, rng) if isinstance(cluster, AutoJoinCluster) else Nemesis(cluster, rng)
         nemesis.start()
+        operator = VersionOperator(cluster, random.Random(rng.random())) if self.settings.founding_versions else None
+        if operator is not None:
+            operator.start()
         self.schedule.run_until(self.settings.chaos_seconds)
         nemesis.stop()
         if isinstance(cluster, AutoJoinCluster) and not self._wait_joined(cluster):
             self.trace.add(0, "disks lost")
             return
         try:
+            if operator is not None:
+                operator.stop()
+                self._wait("the change of version did not end", operator.is_done, CATCHING_UP_SECONDS)
+                operator.end()
             self._heal(cluster)
         except Fault:
             if not (cluster.processes and cluster.has_lost_quorum_by_race()):

@@ -10,11 +10,15 @@ import random
 from dataclasses import dataclass, replace
 from typing import Final
 
+from etcdkit.base.behavior import BEHAVIORS
+
 TICK_SECONDS: Final = 0.1
 # Share of runs with a single member.
 ALONE_SHARE: Final = 0.07
 # One of so many seeds has --auto-join: those that end in 9.
 AUTO_JOIN_EVERY: Final = 10
+# The seeds that end in this digit have upgrades and downgrades.
+VERSIONS_DIGIT: Final = 7
 
 CRASH: Final = "crash"
 TORN_WRITE: Final = "torn write"
@@ -84,6 +88,7 @@ class Settings:
     replay_seconds: float = 0.0  # the longest time that a process takes to apply the log that it finds at its start
     avoiding_leadership: tuple[int, ...] = ()  # the members with --avoid-leadership
     slow_disk_handover_seconds: float = 0.0
+    founding_versions: tuple[str, ...] = ()  # --behave-as of each first member; with them, the versions change
     auto_join: bool = False  # the following count only with it
     later_machines: int = 0  # beyond the listed `members`
     has_twin: bool = False
@@ -168,4 +173,23 @@ def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
         loses_quorum=rng.random() < 0.15,
         avoiding_leadership=tuple(rng.sample(range(1, members + 1), rng.choice((0, 0, 1, members)))),
         slow_disk_handover_seconds=rng.choice((0.0, 0.02)),
+    )
+
+
+def has_versions(seed: int) -> bool:
+    return seed % 10 == VERSIONS_DIGIT
+
+
+def with_versions(settings: Settings, rng: random.Random) -> Settings:
+    """Return the settings of a run with upgrades and downgrades. It is longer and calmer: a step needs all members."""
+    first = rng.randrange(len(BEHAVIORS))
+    names = list(BEHAVIORS)[first : first + 2]
+    return replace(
+        settings,
+        founding_versions=tuple([rng.choice(names) for _ in range(settings.members)]),
+        trouble_seconds=3 * settings.trouble_seconds,
+        chaos_seconds=3 * settings.chaos_seconds,
+        think_seconds=max(0.3, settings.think_seconds),
+        replay_seconds=min(1.0, settings.replay_seconds),
+        v2_share=0.0,
     )

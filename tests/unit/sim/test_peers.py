@@ -41,7 +41,7 @@ def make_peers() -> tuple[Schedule, VirtualPeers, Receiver, Disk, Trace]:
     trace, receiver, disk = Trace(schedule), Receiver(), Disk()
     loop = ProcessLoop(schedule, rate=1.0, on_killed=lambda: None)
     network = Network(schedule, trace, random.Random(1), CALM, lambda member: None)
-    peers = VirtualPeers(1, as_any(receiver), network, loop, disk, on_send=lambda messages: None)
+    peers = VirtualPeers(1, as_any(receiver), network, loop, disk, on_send=lambda messages: None, versions={})
     return schedule, peers, receiver, disk, trace
 
 
