@@ -11,6 +11,7 @@ from etcdkit.server.bootstrap.from_snapshot import restore
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
+from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.state.v2store.user_content import has_user_content
@@ -225,6 +226,8 @@ def test_without_a_snap_file_the_members_come_from_the_store(tmp_path):
     for path in snap_files(tmp_path):
         path.unlink()
 
+    with rescue(DataDir(tmp_path / "data"), tmp_path / "scratch") as rescued:
+        assert (rescued.version, rescued.missing) == ("3.7.0", [])
     assert start(tmp_path, look) == before
     assert len(snap_files(tmp_path)) == 1
     assert start(tmp_path, put) == 3

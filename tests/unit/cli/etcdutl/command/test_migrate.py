@@ -18,7 +18,7 @@ from tests.unit.cli.etcdutl.member_files import write_member
         ("3.6.1", BAD_ARGS, 'wrong target version format, expected "X.Y", got "3.6.1"'),
         ("3.x", BAD_ARGS, 'failed to parse target version: strconv.ParseInt: parsing "x": invalid syntax'),
         ("3.4", BAD_ARGS, 'target version "3.4" not supported. Minimal "3.5"'),
-        ("3.9", ERROR, 'cannot create migration plan: version "3.7.0" is not supported'),
+        ("3.9", ERROR, 'cannot create migration plan: version "3.8.0" is not supported'),
         ("4.0", ERROR, "cannot create migration plan: changing major storage version is not supported"),
     ],
 )
