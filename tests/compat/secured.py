@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 import urllib.request
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 from etcdkit.base.errors import EtcdError
@@ -254,6 +254,7 @@ class Load:
 
     def __init__(self, cluster):
         self._cluster = cluster
+        self._members = list(cluster.members)
         self._acknowledged = {}  # key -> revision
         self._events = []  # (key, revision)
         self._is_over = threading.Event()
@@ -273,7 +274,7 @@ class Load:
             thread.join(PATIENCE_SECONDS)
 
     def _write(self):
-        clients = [self._cluster.connect([member], timeout=2.0) for member in self._cluster.members]
+        clients = [self._cluster.connect([member], timeout=2.0) for member in self._members]
         number = 0
         while not self._is_over.wait(PAUSE_SECONDS / 2):
             number += 1
@@ -287,13 +288,14 @@ class Load:
             client.close()
 
     def _watch(self):
-        request = watch_request(b"load/", prefix=True, start_revision=self._first)
-        with self._cluster.connect(self._cluster.members) as client, client.watch(request) as watcher:
-            while not self._is_over.is_set():
-                try:
-                    self._events += [(each.kv.key, each.kv.mod_revision) for each in watcher.read(0.5).events]
-                except TimeoutError:
-                    continue
+        """The client resumes the watch by itself. It gives up if several members in a row have forgotten its token."""
+        while not self._is_over.wait(PAUSE_SECONDS):
+            start = self._events[-1][1] + 1 if self._events else self._first
+            request = watch_request(b"load/", prefix=True, start_revision=start)
+            with suppress(EtcdError), self._cluster.connect(self._members) as client, client.watch(request) as watcher:
+                while not self._is_over.is_set():
+                    with suppress(TimeoutError):
+                        self._events += [(each.kv.key, each.kv.mod_revision) for each in watcher.read(0.5).events]
 
     def wait_writes(self):
         wanted = len(self._acknowledged) + 3
