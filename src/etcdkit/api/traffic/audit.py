@@ -23,6 +23,9 @@ CUT_MARK: Final = "\\..."
 # A batch is passed on when it has this age, or about this size.
 BATCH_SECONDS: Final = 0.05
 BATCH_CHARACTERS: Final = 128 * 1024
+# Senders whose fields are kept.
+SENDERS_MAX: Final = 1024
+_find_escape: Final = re.compile(rb"[^ !#-\[\]-~]").search
 _USER_IN_URL: Final = re.compile(r"(?<=//)[^/]*@")
 
 
@@ -30,6 +33,8 @@ def text_field(label: str, data: bytes) -> str:
     """Return a field of a line, with the comma before it; nothing if `data` is empty."""
     if not data:
         return ""
+    if len(data) <= TEXT_BYTES_MAX and _find_escape(data) is None:
+        return f',"{label}":"{data.decode()}"'
     text = key_text(data) if len(data) <= TEXT_BYTES_MAX else key_text(data[:TEXT_BYTES_MAX]) + CUT_MARK
     return f',"{label}":{encode_basestring(text)}'
 
@@ -42,6 +47,18 @@ def lease_field(lease: int) -> str:
 def urls_field(label: str, text: str) -> str:
     """As `text_field`, without the users and passwords that URLs may have."""
     return text_field(label, _USER_IN_URL.sub("", text).encode())
+
+
+class _Sender:
+    """The part of a line that most requests of a connection share: from the address to the name of the method."""
+
+    def __init__(self, visit: Visit) -> None:
+        self._username, self._certificate, self._api = visit.username, visit.certificate, visit.api
+        names = text_field("user", visit.username) + text_field("certificate", visit.certificate)
+        self.text = f',"address":{encode_basestring(visit.peer)}{names},"api":"{visit.api}","method":"'
+
+    def is_of(self, visit: Visit) -> bool:
+        return self._username == visit.username and self._certificate == visit.certificate and self._api == visit.api
 
 
 class AuditLog:
@@ -57,6 +74,7 @@ class AuditLog:
         self._characters = 0
         self._moment_ms = 0
         self._moment = ""
+        self._senders: dict[str, _Sender] = {}  # by address and port
 
     def wants(self, result: str, is_write: bool) -> bool:
         return is_write or self.has_reads or result == DENIED or result == LIMITED
@@ -65,19 +83,24 @@ class AuditLog:
         """Add a line. `is_answered` is False if the client has gone or its deadline has passed."""
         moment_ms = int(time.time() * 1000)
         if moment_ms != self._moment_ms:
-            self._moment_ms, self._moment = moment_ms, format_moment(moment_ms)
-        names = text_field("user", visit.username) + text_field("certificate", visit.certificate)
+            self._moment_ms, self._moment = moment_ms, f'{{"time":"{format_moment(moment_ms)}"'
         end = "}\n" if is_answered else ',"answered":false}\n'
-        line = (
-            f'{{"time":"{self._moment}","address":{encode_basestring(visit.peer)}{names},"api":"{visit.api}",'
-            f'"method":"{visit.method}","result":"{result}"{fields}{end}'
-        )
+        sender = self._show_sender(visit)
+        line = f'{self._moment}{sender}{visit.method}","result":"{result}"{fields}{end}'
         if not self._lines:
             self._loop.call_later(BATCH_SECONDS, self.flush)
         self._lines.append(line)
         self._characters += len(line)
         if self._characters >= BATCH_CHARACTERS:
             self.flush()
+
+    def _show_sender(self, visit: Visit) -> str:
+        sender = self._senders.get(visit.peer)
+        if sender is None or not sender.is_of(visit):
+            if len(self._senders) >= SENDERS_MAX:
+                self._senders.clear()
+            sender = self._senders[visit.peer] = _Sender(visit)
+        return sender.text
 
     def flush(self) -> None:
         if self._lines:

@@ -24,9 +24,9 @@ DEPTH_MAX: Final = 4
 # With these two, all tables together take less than 10 MB.
 ROWS_MAX: Final = 512
 PREFIX_BYTES_MAX: Final = 128
-# After so many samples in one second, they become rarer by the factor: 100,000 requests give about 1,100 samples.
-SAMPLES_PER_STEP: Final = 200
-STEP_FACTOR: Final = 4
+# After so many samples in one second, they become rarer by the factor: 100,000 requests give about 400 samples.
+SAMPLES_PER_STEP: Final = 100
+STEP_FACTOR: Final = 8
 # The first table is that of the clients; the others have the number of their depth.
 CLIENTS: Final = 0
 

@@ -115,6 +115,10 @@ class ShownFields:
         except DecodeError:
             return None
 
+    def first_bytes(self, message: Any) -> bytes:
+        value = self._fields[0][1](message)
+        return value if isinstance(value, bytes) else b""
+
     def show(self, message: Any) -> str:
         text = ""
         if message is not None:
@@ -149,11 +153,12 @@ class MethodFacts:
         self.is_range = self.name == "KV/Range"
         # The service answers these even at a stop; others may run in a task, which a stop cancels.
         self.is_always_answered = self.name in ("KV/Range", "KV/Put", "KV/DeleteRange", "KV/Txn")
+        self.is_put = self.name == "KV/Put"
         self.is_txn = self.name == "KV/Txn"
         self.is_login = self.name == "Auth/Authenticate"
         self.request = ShownFields(*row[1:3])
         self.response = ShownFields(*row[3:5])
-        self._has_key = self.name.startswith(("KV/", "Watch/", "Lock/", "Election/"))
+        self._is_queue = self.name.startswith(("Lock/", "Election/"))
 
     def is_write(self, request: Any) -> bool:
         if self.kind != EITHER or request is None:
@@ -164,10 +169,10 @@ class MethodFacts:
 
     def key_of(self, request: Any) -> bytes:
         """Return the key by which a request is counted: the first one of a transaction, the folder of a lock."""
-        if request is None or not self._has_key:
+        if request is None:
             return b""
         if self.is_txn:
             return first_key(request)
-        request = getattr(request, "leader", request)
-        key: bytes = request.name + b"/" if hasattr(request, "name") else getattr(request, "key", b"")
-        return key
+        if self._is_queue and self.name != "Lock/Unlock":
+            return self.request.first_bytes(request) + b"/"
+        return b"" if self.name.startswith("Auth/") else self.request.first_bytes(request)

@@ -151,7 +151,10 @@ def test_keys_stay_text(tmp_path):
     async def scenario(member):
         for key in shown:
             await member.put(key)
-        twice = rpc.PutRequest(key=b"decoy").SerializeToString() + rpc.PutRequest(key=b"real").SerializeToString()
+        twice = (
+            rpc.PutRequest(key=b"decoy", value=b"v").SerializeToString()
+            + rpc.PutRequest(key=b"real").SerializeToString()
+        )
         await member.channel.unary(method.KV_PUT.path, twice)
         with pytest.raises(EtcdError):
             await member.channel.unary(method.KV_PUT.path, b"\x0a\x7fSECRET")

@@ -7,6 +7,7 @@ from etcdkit.api.traffic.visit import LoadRow
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.traffic import TRAFFIC_TOP
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import v3lock_pb2
 from etcdkit.pb.traffic_pb2 import TopRequest
 from tests.unit.api.traffic.member import running_member
 from tests.unit.event_loop import run
@@ -62,8 +63,8 @@ def test_samples_are_few_and_miss_no_client_that_keeps_a_rhythm():
         sampler.reset()
         weights += [sampler.take_weight() for _ in range(20_000)]
 
-    assert weights[:200] == [1] * 200
-    assert sum(map(bool, weights)) < len(weights) / 20
+    assert weights[:100] == [1] * 100
+    assert sum(map(bool, weights)) < len(weights) / 50
     assert all(90_000 < sum(weights[client::4]) < 110_000 for client in range(4))
 
 
@@ -91,6 +92,17 @@ def test_all_apis_are_counted(tmp_path):
     assert (top.total.requests, top.other_prefixes.requests, top.is_sampled) == (11, 1, False)
     (big,) = by_bytes.prefixes
     assert big.prefix == b"/big/" and 10_000 < big.bytes_received < 10_100 and 10_000 < big.bytes_sent < 10_200
+
+
+def test_a_lock_is_one_request_to_its_folder(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path) as member:
+            await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=1, TTL=600))
+            await member.raw(b"/v3lockpb.Lock/Lock", v3lock_pb2.LockRequest(name=b"job", lease=1))
+            await member.raw(b"/v3lockpb.Lock/Unlock", v3lock_pb2.UnlockRequest(key=b"job/1"))
+            return await member.top()
+
+    assert [(row.prefix, row.requests) for row in run(scenario()).prefixes] == [(b"job/", 2)]
 
 
 def test_names_are_shown_only_to_who_may_read_them(tmp_path):
