@@ -73,10 +73,10 @@ class ObservedServer(Server):
 
     def after_turn(self, applied_index: int) -> None:
         self.applier.end_turn()
-        super().after_turn(applied_index)
         history = self._context.history
+        history.note_commits(self.raft_core)  # first: the end of the turn may cut these entries from the log
+        super().after_turn(applied_index)
         self.raft._node.check_invariants()
-        history.note_commits(self.raft_core)
         if self.raft.is_leader:
             history.note_leader(self.raft_core)
 
