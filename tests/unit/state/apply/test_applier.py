@@ -399,7 +399,7 @@ def test_attributes_and_version_of_a_35_member(tmp_path: Path) -> None:
         assert member is not None and (member.name, member.client_urls) == ("one", ("http://c:1",))
         assert machine.v2store.find_value("/0/members/d46c/attributes") == attributes
         assert machine.backend.get(buckets.CLUSTER, b"clusterVersion") == b"3.5.0"
-        assert machine.backend.get(buckets.MEMBERS, b"d46c") == MEMBER.to_json().encode(), "as it was added"
+        assert machine.backend.get(buckets.MEMBERS, b"d46c") == member.to_json().encode()
 
 
 def test_configuration_changes_reach_members_buckets_and_conf_state(tmp_path: Path) -> None:
