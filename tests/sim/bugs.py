@@ -21,13 +21,26 @@ from etcdkit.server.requests.reads import Reads
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.sim.backend import VirtualBackend
 from etcdkit.sim.faults import Faults
-from etcdkit.state.mvcc.read_view import ReadView
+from etcdkit.state.mvcc.index import Index
+from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.segment import Segment
-from tests.sim.planting import Bug, Patch, alone, churning, divided, dueling, hanging, stopping, torn, torn_wide
+from tests.sim.planting import (
+    Bug,
+    Patch,
+    alone,
+    churning,
+    divided,
+    dueling,
+    hanging,
+    reading,
+    stopping,
+    torn,
+    torn_wide,
+)
 from tests.sim.server_bugs import SERVER_BUGS
 
 # -- raft
@@ -142,13 +155,18 @@ def refuse_any_hole(self: Segment, position: int, behind: int) -> bool:
 # -- the state machine
 
 
-def ignore_deletion(self: ReadView, request: Any) -> int:
-    """A read of the current revision takes the newest records, also those of a deletion in progress."""
-    revision = right_revision(self, request)
-    return max(revision, self.keyspace.index.revision) if revision == self.revision else revision
+def ignore_open_write(keyspace: Keyspace, *arguments: Any) -> None:
+    """A read of the current revision takes the newest records, also those of a write in progress."""
+
+    class Leaking(Index):
+        def bound_of(self, revision: int) -> bytes | None:
+            return None if revision >= keyspace.current_revision else super().bound_of(revision)
+
+    right_keyspace(keyspace, *arguments)
+    keyspace.index = Leaking()
 
 
-right_revision = ReadView.revision_of
+right_keyspace = Keyspace.__init__
 
 
 def forget_an_event(self: Store, start_revision: int, end_revision: int, limit: int = 1000) -> Any:
@@ -220,6 +238,6 @@ BUGS: dict[str, Bug] = {
     "keys of v2 clients expire by each member's own clock": Bug(
         patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
     ),
-    "a read sees half of a deletion": Bug(patch=Patch(ReadView, "revision_of", ignore_deletion), first=45),
+    "a read sees half of a write": Bug(patch=Patch(Keyspace, "__init__", ignore_open_write), world=reading),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
 } | SERVER_BUGS

@@ -147,6 +147,13 @@ def alone(seed: int) -> Settings:
     return replace(usual(seed), members=1, troubles=(CRASH, TORN_WRITE), trouble_seconds=0.5, is_disk_busy=False)
 
 
+def reading(seed: int) -> Settings:
+    """Many reads and no troubles, so that some reads come between the slices of a write."""
+    return replace(
+        usual(seed), troubles=(), chaos_seconds=1.0, clients=8, think_seconds=0.002, read_share=0.6, loss=0.0
+    )
+
+
 def divided(seed: int) -> Settings:
     """Old leaders are asked while new ones are written to."""
     return replace(

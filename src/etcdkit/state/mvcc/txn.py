@@ -58,7 +58,7 @@ def is_txn_serializable(plan: TxnPlan) -> bool:
 
 
 def apply_small(view: ReadView, plan: TxnPlan) -> Answer | None:
-    """Carry out a transaction. If it meets a `range_end` or a nested one, do nothing and return None."""
+    """Carry out a transaction. Do nothing and return None if it has a `range_end`, nesting, or many operations."""
     succeeded = True
     for compare in plan.compares:
         if compare.range_end:
@@ -67,6 +67,8 @@ def apply_small(view: ReadView, plan: TxnPlan) -> Answer | None:
             succeeded = False
             break
     ops = plan.success if succeeded else plan.failure
+    if len(ops) > view.keyspace.slice_kvs:
+        return None
     for op in ops:
         if op.kind != PUT and (op.kind == TXN or op.kind == NOTHING or op.request.range_end):
             return None
