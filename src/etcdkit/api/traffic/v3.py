@@ -15,12 +15,12 @@ from functools import partial
 from typing import Any, Final
 
 from etcdkit.api.gateway.origin import HttpOrigin
-from etcdkit.api.traffic.audit import AuditLog, text_field
+from etcdkit.api.traffic.audit import AuditLog
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.traffic.v3_fields import READ, MethodFacts
 from etcdkit.api.traffic.v3_results import find_result, show_error
 from etcdkit.api.traffic.v3_txn import show_ops
-from etcdkit.api.traffic.v3_wire import find_only_key, find_revision
+from etcdkit.api.traffic.v3_wire import find_revision
 from etcdkit.api.traffic.visit import DONE, UNCERTAIN, Visit
 from etcdkit.api.v3.interceptors.authentication import Authenticator
 from etcdkit.api.v3.local import LocalCall
@@ -178,8 +178,7 @@ class ObservedCall(Visit):
         facts, answer, user = self._facts, self._answer, self.user
         if not facts.is_always_answered:
             audit.unfinished.pop(self, None)
-        key = find_only_key(self.message) if facts.is_put else b""
-        request = None if key else facts.request.parse(self.message)
+        request = facts.request.parse(self.message)
         if not audit.wants(result, facts.is_write(request)):
             return
         if not self._is_identified:
@@ -187,9 +186,9 @@ class ObservedCall(Visit):
         if isinstance(user, AuthInfo) and user.username:  # also if its token came before the entry that made it
             self.username = user.username
         response = None
-        if result == DONE and not key and _size_of(answer) <= PARSED_BYTES_MAX:
+        if result == DONE and _size_of(answer) <= PARSED_BYTES_MAX:
             response = facts.response.parse(answer)
-        fields = text_field("key", key) if key else facts.request.show(request) + facts.response.show(response)
+        fields = facts.request.show(request) + facts.response.show(response)
         revision = find_revision(answer if isinstance(answer, bytes) else answer[0])
         fields = f'{fields},"revision":{revision}' if revision and not error else fields + error
         if self._outer:

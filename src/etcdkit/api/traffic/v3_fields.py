@@ -153,7 +153,6 @@ class MethodFacts:
         self.is_range = self.name == "KV/Range"
         # The service answers these even at a stop; others may run in a task, which a stop cancels.
         self.is_always_answered = self.name in ("KV/Range", "KV/Put", "KV/DeleteRange", "KV/Txn")
-        self.is_put = self.name == "KV/Put"
         self.is_txn = self.name == "KV/Txn"
         self.is_login = self.name == "Auth/Authenticate"
         self.request = ShownFields(*row[1:3])
