@@ -221,7 +221,6 @@ REAL: Final[tuple[Scenario, ...]] = (
 BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "memory-keys")
 
 SCENARIOS: Final[tuple[Scenario, ...]] = (
-    *REAL,
     *PUTS,
     *DISTINCT_PUTS,
     *READS,
@@ -235,6 +234,7 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PYTHON_CLIENTS,
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
+    *REAL,
 )
 
 
