@@ -27,20 +27,27 @@ def remove_any_learner(self, members):
     return next((member for member in members if member.is_learner or member.name == self._name), None)
 
 
-# The method, what replaces it, the first seed to try, and the fault.
+async def need_no_call(self, old):
+    pass
+
+
+NO_URL_CHECKS = {"_check_own_urls": lambda self, survey: None, "_check_called": need_no_call}
+
+# The replaced methods, the first seed to try, and the fault.
 BUGS = {
-    "a majority without data founds": ("_collect_tickets", ask_only_a_majority, 1219, "under an id that had data"),
-    "a wiped member takes its old id": ("_find_founders", take_the_old_id, 189, "under an id that had data"),
-    "a member that answers is removed": ("_check_own_urls", lambda self, survey: None, 319, "removes a member"),
-    "the id of another is removed": ("_find_old_self", remove_any_learner, 299, "removes a member"),
+    "a majority without data founds": ({"_collect_tickets": ask_only_a_majority}, 1219, "under an id that had data"),
+    "a wiped member takes its old id": ({"_find_founders": take_the_old_id}, 189, "under an id that had data"),
+    "a member that answers is removed": (NO_URL_CHECKS, 319, "removes a member"),
+    "the id of another is removed": ({"_find_old_self": remove_any_learner}, 299, "removes a member"),
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name, monkeypatch):
-    method, wrong, first, text = BUGS[name]
-    monkeypatch.setattr(Newcomer, method, wrong)
+    methods, first, text = BUGS[name]
+    for method, wrong in methods.items():
+        monkeypatch.setattr(Newcomer, method, wrong)
 
     seeds = range(first, first + SEEDS_MAX * AUTO_JOIN_EVERY, AUTO_JOIN_EVERY)
     seed = next((seed for seed in seeds if text in run_seed(seed).fault), None)

@@ -12,6 +12,7 @@ Rules
     twice: a member that shows the same ticket both times had no data in between.
   * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
     response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
+  * The old id is removed only if its URL leads to this process, both from here and from the other members.
   * No step is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
     response in any step only costs time.
 
@@ -45,6 +46,8 @@ from etcdkit.state.members import Member
 LISTEN_SECONDS: Final = 2.0
 # After such a call, the cluster counts as existing for this time.
 CALLED_SECONDS: Final = 5.0
+# While it listens for a call, it looks so many times whether one has come.
+LISTEN_LOOKS: Final = 20
 
 Survey = Mapping[str, PeerReply]  # by peer URL
 
@@ -96,8 +99,10 @@ class Newcomer:
     def _describe(self) -> NoData | None:
         if not self._ticket:
             return None
-        is_called = self._clock() - self._called_at < CALLED_SECONDS
-        return NoData(name=self._name, ticket=self._ticket, plan=self._plan, is_called=is_called)
+        return NoData(name=self._name, ticket=self._ticket, plan=self._plan, is_called=self._is_called())
+
+    def _is_called(self) -> bool:
+        return self._clock() - self._called_at < CALLED_SECONDS
 
     def note_call(self) -> None:
         """A member with data has tried to send raft's messages to this peer port."""
@@ -182,6 +187,8 @@ class Newcomer:
         learners = [member for member in cluster.members if member.is_learner and member != old]
         if len(learners) >= self._settings.max_learners and not (old and old.is_learner):
             raise MustWait(f"another change is under way: {', '.join(map(_show, learners))} is still a learner")
+        if old is not None:
+            await self._check_called(old)
         await self._check_version(helper)
         # From here on the founding id may be gone, even if a member that lags behind still lists it.
         self._renew_ticket()
@@ -221,6 +228,10 @@ class Newcomer:
             if cluster.cluster_id == cluster_ids[0]:
                 return voter, url, cluster
             failures.append(f"{url}: it leads to another cluster")
+        own = [member for view in views for member in view.members if self._has_own_url(member)]
+        if any(not member.name and not member.is_learner for member in own):
+            # Its id cannot be taken: a member votes before it publishes its name.
+            failures.append("`member add` made this member a voter; if it has never run, start it without --auto-join")
         details = "; ".join(sorted(failures)) or "no member serves clients"
         raise MustWait(f"the cluster exists, but has no quorum or refuses this member ({details})")
 
@@ -237,6 +248,17 @@ class Newcomer:
                     f"correct the flags, or run `etcdctl member remove {format_id(member.id)}`"
                 )
         return similar[0] if similar else None
+
+    async def _check_called(self, old: Member) -> None:
+        """Raise MustWait unless the others reach this process at the old member's URL.
+
+        On its own machine a host name often leads to the machine itself, while the others still reach the old one.
+        """
+        for _ in range(LISTEN_LOOKS):
+            if self._is_called():
+                return
+            await asyncio.sleep(LISTEN_SECONDS / LISTEN_LOOKS)
+        raise MustWait(f"no member calls this process, so {_show(old)} may still run on another machine")
 
     async def _check_version(self, helper: Member) -> str:
         """Return the version with which this member joins."""

@@ -10,7 +10,7 @@ import pytest
 from etcdkit.sim.auto_join import TWIN, AutoJoinCluster
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.faults import NO_FAULTS
-from etcdkit.sim.machine import peer_url
+from etcdkit.sim.machine import VirtualClusterClient, peer_url
 from etcdkit.sim.trace import Trace
 from tests.unit.sim.worlds import CALM
 
@@ -199,6 +199,25 @@ def test_a_second_process_with_the_same_name_and_url_removes_nothing(make_site):
     assert site.ids() == ids
 
 
+def test_a_second_process_removes_nothing_although_the_url_leads_to_it_on_its_own_machine(make_site, monkeypatch):
+    """As with a host name that is in /etc/hosts."""
+    ask = VirtualClusterClient.ask
+
+    def ask_by_own_hosts_file(self, url, **options):
+        return ask(self, url.replace(peer_url(1), peer_url(TWIN)) if self._machine.number == TWIN else url, **options)
+
+    site = make_site(has_twin=True)
+    site.found()
+    ids = site.ids()
+    monkeypatch.setattr(VirtualClusterClient, "ask", ask_by_own_hosts_file)
+
+    site.boot(TWIN)
+    site.wait_for_step(TWIN, "no member calls this process")
+    site.pass_time(10)
+
+    assert site.ids() == ids
+
+
 @pytest.mark.parametrize(("number", "name"), [(4, "m1"), (1, "other")])
 def test_a_member_with_only_the_name_or_only_the_url_is_not_removed(make_site, number, name):
     site = make_site(later_machines=1)
@@ -212,6 +231,22 @@ def test_a_member_with_only_the_name_or_only_the_url_is_not_removed(make_site, n
     site.wait_for_step(number, "but not both")
 
     assert site.ids() == ids
+
+
+def test_a_voter_that_was_added_by_hand_and_is_needed_for_the_quorum_is_told_what_to_do(make_site):
+    site = make_site(later_machines=1)
+    site.found()
+    site.pass_time(6)
+    leader = site.cluster.leader()
+    changes = leader.server.cluster.reconfiguration
+    leader.loop.enter(lambda: leader.loop.create_task(changes.add_member([peer_url(4)], is_learner=False)))
+    site.wait(lambda: len(site.members()) == 4)
+    site.pass_time(1)
+    site.crash(1)
+
+    site.boot(4)
+
+    site.wait_for_step(4, "start it without --auto-join")
 
 
 def test_with_the_state_existing_nothing_is_founded(make_site):
