@@ -24,7 +24,7 @@ from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
 from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
-from etcdkit.embed.settings.initial_cluster import check_initial_cluster
+from etcdkit.embed.settings.initial_cluster import check_before_resolving
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 from etcdkit.embed.settings.validate import check_config, check_start
@@ -212,7 +212,7 @@ def _check_place(config: Config, log: logging.Logger) -> None:
     _make_data_directory(config.data_dir)
     _warn_of_mode(config.data_dir, log)
     if not (has_wal or is_proxy or config.is_discovered):
-        check_initial_cluster(config)
+        check_before_resolving(config)
 
 
 def _check_listing(path: str, log: logging.Logger) -> None:

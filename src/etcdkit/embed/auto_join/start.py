@@ -14,9 +14,10 @@ from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.initial_cluster import check_initial_cluster
+from etcdkit.embed.settings.initial_cluster import check_members, parse_initial_cluster
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.recover import Identity
+from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.server import Server
 from etcdkit.storage.bolt.import_bolt import has_store
 from etcdkit.transport.http1.server import HttpServer
@@ -30,11 +31,15 @@ async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listen
             f"--auto-join: {config.member_path} has a store, but {config.wal_path} has no log. Check --wal-dir; "
             "if the log is lost, move the data directory away and start again"
         )
+    members = parse_initial_cluster(config.initial_cluster)
+    # The cluster knows a member by its URLs in the list, which may have names for the advertised addresses.
+    own_urls = members.get(config.name, config.initial_advertise_peer_urls)
+    check_members(config, members, await wait_difference(config.initial_advertise_peer_urls, own_urls))
     identity = Identity(
         name=config.name,
-        initial_advertise_peer_urls=config.initial_advertise_peer_urls,
+        initial_advertise_peer_urls=own_urls,
         initial_cluster_token=config.cluster_token,
-        initial_cluster=check_initial_cluster(config),
+        initial_cluster=members,
         is_new_cluster=config.initial_cluster_state == "new",
     )
     newcomer = Newcomer(

@@ -15,7 +15,7 @@ from etcdkit.base.go_text import SPACES
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.urls import UrlError, parse_urls
-from etcdkit.server.bootstrap.url_match import find_difference
+from etcdkit.server.bootstrap.url_match import find_difference, has_host_name
 
 
 def parse_initial_cluster(text: str) -> dict[str, tuple[str, ...]]:
@@ -35,6 +35,13 @@ def check_initial_cluster(config: Config) -> dict[str, tuple[str, ...]]:
     members = parse_initial_cluster(config.initial_cluster)
     check_members(config, members)
     return members
+
+
+def check_before_resolving(config: Config) -> None:
+    """Raise StartError for what is wrong with --initial-cluster whatever its host names resolve to."""
+    members = parse_initial_cluster(config.initial_cluster)
+    own_urls = (*config.initial_advertise_peer_urls, *members.get(config.name, ()))
+    check_members(config, members, "" if any(map(has_host_name, own_urls)) else None)
 
 
 def check_members(config: Config, members: Mapping[str, tuple[str, ...]], difference: str | None = None) -> None:

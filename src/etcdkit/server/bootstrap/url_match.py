@@ -44,13 +44,19 @@ async def wait_difference(mine: Sequence[str], theirs: Sequence[str]) -> str:
     return find_difference(mine, theirs, resolved)
 
 
-async def _resolve(url: str) -> str:
+def has_host_name(url: str) -> bool:
+    """Return whether `wait_difference` would resolve this URL."""
     parts = urlsplit(url)
     if parts.scheme in ("unix", "unixs"):
-        return url  # a file, not a host
-    host, port = parts.hostname or "", parts.port
-    if host == "localhost" or is_address(host):
+        return False  # a file, not a host
+    return parts.hostname != "localhost" and not is_address(parts.hostname or "")
+
+
+async def _resolve(url: str) -> str:
+    if not has_host_name(url):
         return url
+    parts = urlsplit(url)
+    host, port = parts.hostname or "", parts.port
     found = await asyncio.get_running_loop().getaddrinfo(host, port, type=1, proto=6)
     # Like Go, prefer IPv4 if a name has both.
     address = sorted((str(each[4][0]) for each in found), key=lambda address: ":" in address)[0]

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from etcdkit.client.rpc.client import RpcClient
 from etcdkit.embed.auto_join.grpc_client import read_password
 from etcdkit.embed.auto_join.survey import NoReply, ask_peer
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give_up_ticket
@@ -15,7 +16,7 @@ from etcdkit.embed.settings.validate import check_config
 from etcdkit.transport.http1.fetch import HttpAnswer
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import start_reference_etcd
+from tests.reference import free_port, start_reference_etcd
 
 
 @pytest.mark.parametrize(
@@ -83,3 +84,34 @@ def test_a_store_without_its_log_is_not_taken_for_an_empty_disk(tmp_path):
 
     assert "has no log. Check --wal-dir" in (tmp_path / "default.log").read_text()
     assert sorted(first.data_dir.rglob("*")) == files
+
+
+@pytest.mark.parametrize("flags", [[], ["--auto-join"]])
+def test_the_list_may_have_a_name_for_the_advertised_address(tmp_path, flags):
+    port = free_port()
+    listed = f"http://127.1:{port}"  # it takes the resolver to see that this is 127.0.0.1
+
+    member = start_reference_etcd(
+        tmp_path, binary=ours_binary("etcd"), peer_port=port, initial_cluster=f"default={listed}", flags=flags
+    )
+    try:
+        with RpcClient([member.client_url]) as client:
+            assert [list(each.peerURLs) for each in client.cluster.member_list().members] == [[listed]]
+    finally:
+        member.kill()
+
+
+@pytest.mark.parametrize("flags", [[], ["--auto-join"]])
+def test_a_name_for_another_address_is_refused(tmp_path, flags):
+    port = free_port()
+    cluster = f"default=http://127.2:{port}"
+
+    member = start_reference_etcd(
+        tmp_path, binary=ours_binary("etcd"), peer_port=port, initial_cluster=cluster, flags=flags, wait=False
+    )
+    try:
+        assert member.process.wait(PATIENCE_SECONDS) == 1
+    finally:
+        member.kill()
+
+    assert f"--initial-cluster has {cluster} but missing from" in (tmp_path / "default.log").read_text()
