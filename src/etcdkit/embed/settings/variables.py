@@ -22,6 +22,7 @@ PREFIX: Final = "ETCD_"
 CONFIG_FILE_VARIABLE: Final = "ETCD_CONFIG_FILE"
 # As a flag it would print the version and exit; container images set this variable to describe their content.
 VERSION_VARIABLE: Final = "ETCD_VERSION"
+HIDDEN: Final = "(hidden)"
 
 
 def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log: logging.Logger) -> None:
@@ -44,7 +45,8 @@ def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log
         except ValueError as error:
             fault = ConfigError(f"invalid value {quote_text(text)} for {flag.variable}: {error}", choices_text(flag))
             continue
-        log_info(log, "recognized and used environment variable", variable_name=flag.variable, variable_value=text)
+        shown = _hide_password(flag.variable, text)
+        log_info(log, "recognized and used environment variable", variable_name=flag.variable, variable_value=shown)
     _check_others(variables, given=given, used=used, log=log)
     if fault:
         raise fault
@@ -58,4 +60,14 @@ def _check_others(
         if variable in given:
             raise ShadowedVariable(variable, [f"--{flag}" for name, flag in given.items() if name in variables])
         if variable.startswith(PREFIX) and variable not in used:
-            log_warn(log, "unrecognized environment variable", environment_variable=f"{variable}={value}")
+            shown = _hide_password(variable, value)
+            log_warn(log, "unrecognized environment variable", environment_variable=f"{variable}={shown}")
+
+
+def _hide_password(variable: str, value: str) -> str:
+    """Return a variable's value for the log. ETCD_AUTO_JOIN_PASSWORD does not exist, but is easy to guess."""
+    if variable.endswith("_PASSWORD") and value:
+        return HIDDEN
+    if variable.endswith("_USER") and ":" in value:
+        return f"{value.partition(':')[0]}:{HIDDEN}"
+    return value

@@ -61,6 +61,18 @@ def test_unknown_variables_are_only_told_of() -> None:
     assert read([], {"ETCD_NOPE": "1"})[1] == ["unrecognized environment variable"]
 
 
+def test_passwords_are_not_logged() -> None:
+    lines, parsed = Lines(), parse_arguments([])
+    log = logger_to(lines)
+    variables = {"ETCD_AUTO_JOIN_PASSWORD": "s3", "ETCD_AUTO_JOIN_USER": "root:s3", "ETCD_DISCOVERY_PASSWORD": "s3"}
+
+    add_variables(parsed, variables, log)
+    close_logger(log)
+
+    assert parsed.values["discovery-password"] == "s3"
+    assert len(lines.lines) == 3 and b"s3" not in b"".join(lines.lines)
+
+
 def test_the_version_is_not_printed_because_of_a_variable() -> None:
     values, messages = read([], {"ETCD_VERSION": "true"})
 
