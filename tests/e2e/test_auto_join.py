@@ -47,8 +47,10 @@ class Machine:
         self.binary, self.flags, self.environment = ours_binary("etcd"), [AUTO_JOIN], None
         self.data_dir = site.folder / f"{name}.etcd"
         self.running = None
+        self.log_offset = 0  # where the log of the newest start begins
 
     def start(self):
+        self.log_offset = len(self.log) if self.running else 0
         urls = [f"--{flag}-client-urls={self.client_url}" for flag in ("listen", "advertise")]
         urls += [f"--{flag}-peer-urls={self.peer_url}" for flag in ("listen", "initial-advertise")]
         self.running = start_reference_etcd(
@@ -69,9 +71,10 @@ class Machine:
     def log(self):
         return (self.site.folder / f"{self.name}.log").read_text()
 
-    def wait_for_log(self, text, count=1):
-        wait_until(lambda: self.log.count(text) >= count or self.running.process.poll() is not None)
-        assert self.log.count(text) >= count, self.log[-3000:]
+    def wait_for_log(self, text):
+        """Wait until the process that runs now has logged `text`."""
+        wait_until(lambda: text in self.log[self.log_offset :] or self.running.process.poll() is not None)
+        assert text in self.log[self.log_offset :], self.log[-3000:]
 
 
 class Site:
@@ -114,6 +117,8 @@ class Site:
         machine.wipe()
         machine.start()
         self.wait_for_voters(3, without=old)
+        # Until it knows of its promotion, the cluster cannot spare the leader.
+        machine.wait_for_log("is a voter")
 
     def status(self, machine):
         with self.client(machine) as client:
@@ -180,7 +185,7 @@ def test_three_disks_are_wiped_in_turn_and_the_cluster_grows_to_five(tmp_path):
             site.wait_for_voters(5)
 
         for step in ("founding the cluster", "removing the old id", "starting as a learner", "is a voter"):
-            site.machines[0].wait_for_log(step)
+            assert step in site.machines[0].log
 
 
 def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_path):
@@ -188,10 +193,11 @@ def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_pat
         site.found()
         first, second, third = site.machines[:3]
         with site.client(third) as client:
-            client.kv.put(b"kept", b"yes")
+            wait_until(lambda: client.kv.put(b"kept", b"yes"))
         third.running.stop()
         for machine in (first, second):
             machine.wipe()
+        for machine in (first, second):
             machine.start()
         for machine in (first, second):
             machine.wait_for_log("no answer from m3")
@@ -280,10 +286,22 @@ def secure(site, folder):
 
 def enable_auth(site):
     with site.client() as client:
-        client.call(method.USER_ADD, rpc_pb2.AuthUserAddRequest(name=b"root", password=PASSWORD.encode()))
-        client.call(method.USER_GRANT_ROLE, rpc_pb2.AuthUserGrantRoleRequest(user=b"root", role=b"root"))
-        client.call(method.AUTH_ENABLE, rpc_pb2.AuthEnableRequest())
+        add = rpc_pb2.AuthUserAddRequest(name=b"root", password=PASSWORD.encode())
+        # An election may fail a request, whether or not it took effect.
+        wait_until(
+            lambda: (
+                client.call(method.USER_LIST, rpc_pb2.AuthUserListRequest()).users or client.call(method.USER_ADD, add)
+            )
+        )
+        grant = rpc_pb2.AuthUserGrantRoleRequest(user=b"root", role=b"root")
+        wait_until(lambda: client.call(method.USER_GRANT_ROLE, grant))
     site.client_options |= {"user": b"root", "password": PASSWORD.encode()}
+
+    def enable():
+        with site.client() as client:
+            return client.call(method.AUTH_ENABLE, rpc_pb2.AuthEnableRequest())
+
+    wait_until(enable)
 
 
 @pytest.mark.needs("cc")
