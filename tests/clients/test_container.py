@@ -10,6 +10,8 @@ import os
 import pwd
 import shutil
 import subprocess
+import sysconfig
+import tempfile
 import venv
 from pathlib import Path
 from typing import Final
@@ -34,9 +36,11 @@ KEEP_ACCESS: Final = (
 )
 # In place of the member: it tells what the image's `etcd` has decided.
 REPORT: Final = """
-import json, os, sys
+import json, os, site, sys
 def etcd():
     print(json.dumps([os.getuid(), os.environ.get("ETCD_DATA_DIR"), sys.argv[1:]]))
+site.addsitedir(PACKAGES)
+sys.modules["etcdkit.cli.programs"] = sys.modules[__name__]
 """
 
 
@@ -121,14 +125,14 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
 
 @pytest.fixture
 def image(tmp_path):
-    """The image with REPORT in place of the package."""
+    """The image with REPORT in place of the programs."""
     launcher = tmp_path / "source/contrib/container/etcd"
     launcher.parent.mkdir(parents=True)
     shutil.copy(REPOSITORY / "contrib/container/etcd", launcher)
     venv.create(here(PROGRAMS, tmp_path), symlinks=True)
     (packages,) = Path(here(PROGRAMS, tmp_path)).glob("lib/*/site-packages")
-    (packages / "etcdkit/cli").mkdir(parents=True)
-    (packages / "etcdkit/cli/programs.py").write_text(REPORT)
+    (packages / "report.py").write_text(REPORT.replace("PACKAGES", repr(sysconfig.get_path("purelib"))))
+    (packages / "report.pth").write_text("import report")
     finish_image(tmp_path)
     return tmp_path
 
@@ -154,13 +158,39 @@ def test_the_default_directory_gives_way_to_that_of_an_installer(image):
         assert start(image, *flags)[1] is None
 
 
-def test_root_is_kept_for_installers_and_left_for_the_volume(image):
+def need_root():
     if (
         os.geteuid() != 0
         or not shutil.which("setpriv")
         or subprocess.run([*KEEP_ACCESS, "true"], check=False).returncode
     ):
         pytest.skip("only root with its usual capabilities can change to another user")
+
+
+def test_root_is_left_for_a_configuration_file_unless_it_needs_root(image):
+    need_root()
+    user, volume = pwd.getpwnam(USER).pw_uid, Path(here(STATE, image))
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:  # where every user may look
+        os.chmod(name, 0o755)
+        file, key = Path(name, "etcd.yml"), Path(name, "key.pem")
+        file.write_text(f"data-dir: {volume}/mine\nclient-transport-security:\n  key-file: {key}\n")
+        file.chmod(0o644)
+        key.touch(0o600)
+        assert start(image, f"--config-file={file}", before=KEEP_ACCESS)[0] == 0, "a folder of root is mounted"
+
+        os.chown(volume, user, -1)
+        assert start(image, "--config-file", str(file), before=KEEP_ACCESS) == (user, None, "")
+        assert start(image, before=KEEP_ACCESS, ETCD_CONFIG_FILE=str(file))[0] == user
+        assert start(image, f"--config-file={file}") == (0, None, ""), "only root may read the key"
+
+        file.write_text(f"data-dir: {volume}/mine\nwal-dir: {name}/wal\n")
+        assert start(image, f"--config-file={file}", before=KEEP_ACCESS)[0] == 0
+        file.write_text("data-dir: [")
+        assert start(image, f"--config-file={file}", before=KEEP_ACCESS) == (0, None, "")
+
+
+def test_root_is_kept_for_installers_and_left_for_the_volume(image):
+    need_root()
     assert not instructions("USER")
     user, volume = pwd.getpwnam(USER).pw_uid, Path(here(STATE, image))
     assert start(image, before=KEEP_ACCESS)[0] == 0, "a folder of root is mounted"
