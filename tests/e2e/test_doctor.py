@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
@@ -17,6 +18,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from etcdkit.base.certificate_expiry import find_expiry, find_first_expiry
 from etcdkit.base.errors import NoSpace
 from etcdkit.cli.etcdctl.doctor.checks import CHECKS
+from etcdkit.client.rpc import method
+from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.testing.ports import free_port
 from etcdkit.testing.target import Target
@@ -29,6 +32,9 @@ from tests.reference import start_reference_etcd
 
 # What holds for every cluster of a test, unless the test is about it.
 USUAL = "--skip=authentication"
+# On a busy machine these findings may be right, and they do not go away.
+SPEED = "--skip=syncs,leader-changes"
+PATIENT = f"--command-timeout={PATIENCE_SECONDS}s"
 
 
 def ctl(served, *arguments):
@@ -54,13 +60,17 @@ def report(served, checks, *flags, until=lambda found: True):
         time.sleep(0.2)
 
 
+def is_complete(found):
+    return not found["not_checked"]
+
+
 def only(*checks):
     return "--skip=" + ",".join(name for name in CHECKS if name not in checks)
 
 
 def mend(served, finding):
     """Run the command of a finding as an operator would."""
-    program = f"{ours_binary('etcdctl')} --endpoints={served.target.endpoints[0]} "
+    program = f"{ours_binary('etcdctl')} --endpoints={served.target.endpoints[0]} {PATIENT} "
     subprocess.run(finding["command"].replace("etcdctl ", program), shell=True, check=True)
 
 
@@ -90,7 +100,7 @@ def executable(request):
 def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable):
     with EtcdCluster(executable=executable, root_password="secret") as cluster, cluster.client() as client:
         revision = client.put("key", "the-right-value")
-        found = report(cluster, [], until=lambda found: not found["not_checked"])
+        found = report(cluster, [], SPEED, until=is_complete)
         assert (found["voters"], found["may_fail"]) == (3, 1)
         assert client.put("other", "") == revision + 1  # it has written nothing
 
@@ -99,7 +109,11 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
         ctl(cluster, "defrag", "--cluster", "--command-timeout=200s")  # it commits the store
         damaged.kill()
         found = report(
-            cluster, ["quorum", "members"], "--command-timeout=2s", until=lambda found: found["working_voters"] == 2
+            cluster,
+            ["quorum", "members"],
+            SPEED,
+            "--command-timeout=2s",
+            until=lambda found: found["working_voters"] == 2,
         )
         assert found["may_fail"] == 0
         assert found["members"]["text"].startswith(f"Member {damaged.name} does not answer at ")
@@ -108,13 +122,13 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
             if path.is_file() and b"the-right-value" in (content := path.read_bytes()):
                 path.write_bytes(content.replace(b"the-right-value", b"the-wrong-value"))
         damaged.start()
-        found = report(cluster, ["hashes"])
+        found = report(cluster, ["hashes"], SPEED, until=is_complete)
         listed = json.loads(ctl(cluster, "member", "list", "-w", "json").stdout)["members"]
         its_id = next(member["ID"] for member in listed if member["name"] == damaged.name)
         assert found["hashes"]["command"].startswith(f"etcdctl member remove {its_id:x} ")
 
         done = subprocess.run(
-            [ours_binary("etcdctl"), f"--endpoints={damaged.endpoint}", "--user=root:wrong", "doctor"],
+            [ours_binary("etcdctl"), f"--endpoints={damaged.endpoint}", "--user=root:wrong", PATIENT, "doctor"],
             capture_output=True,
             text=True,
             check=False,
@@ -126,14 +140,11 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
 def test_leader_changes_lag_and_a_lost_quorum():
     quick = ("--dial-timeout=0.5s", "--command-timeout=1s")
     with EtcdCluster() as cluster:
-        assert (
-            "Clients need neither"
-            in report(cluster, ["authentication"], "--skip=leader-changes")["authentication"]["text"]
-        )
+        assert "Clients need neither" in report(cluster, ["authentication"], SPEED)["authentication"]["text"]
         listed = json.loads(ctl(cluster, "member", "list", "-w", "json").stdout)["members"]
         for member in listed * 3:
             ctl(cluster, "move-leader", f"{member['ID']:x}")
-        report(cluster, ["leader-changes"], USUAL)
+        report(cluster, ["leader-changes"], USUAL, "--skip=syncs")
 
         leader = cluster.leader()
         behind, second = (member for member in cluster.members if member is not leader)
@@ -167,7 +178,7 @@ def test_leader_changes_lag_and_a_lost_quorum():
 def test_the_commands_for_a_full_store_and_for_history_mend_them():
     checks = only("alarms", "quota", "space", "history")
     with EtcdServer(flags=["--quota-backend-bytes=8000000"]) as server, server.client() as client:
-        report(server, [], checks)
+        report(server, [], checks, until=is_complete)
         put_many(server.target, 10_100)
         found = report(server, ["history"], checks)
         mend(server, found["history"])
@@ -178,7 +189,7 @@ def test_the_commands_for_a_full_store_and_for_history_mend_them():
                 client.put("large", b"x" * 100_000)
         found = report(server, ["alarms", "quota"], checks)
         assert found["alarms"]["severity"] == "critical"
-        ctl(server, "compaction", "--physical", str(client.get("large").mod_revision))
+        ctl(server, "compaction", "--physical", PATIENT, str(client.get("large").mod_revision))
         found = report(server, ["alarms", "quota", "space"], checks)
         mend(server, found["alarms"])
         report(server, [], checks)
@@ -208,7 +219,7 @@ def test_a_clock_that_is_ahead_and_a_slow_disk(tmp_path):
 def test_members_of_two_versions(tmp_path):
     program = script(tmp_path, usual=go_etcd("3.5.36") / "etcd", m1=go_etcd("3.6.17") / "etcd")
     with EtcdCluster(executable=program) as cluster:
-        found = report(cluster, ["versions"], only("versions", "members"))
+        found = report(cluster, ["versions"], only("versions", "members"), until=is_complete)
 
     assert found["versions"]["text"] == "The members have different versions (m0: 3.5, m1: 3.6, m2: 3.5)."
 
@@ -224,7 +235,9 @@ def test_certificates_are_logged_exported_and_checked_as_they_are_replaced(tmp_p
     target = Target([url], ca=str(authority.cert))
     mine = (f"--cert={own.cert}", f"--key={own.key}")
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False):
-        found = report(target, ["certificates"], "--skip=quorum", *mine)["certificates"]
+        # Before the member serves, only the certificate of its port is seen.
+        once = {"until": lambda found: found["working_voters"] == 1 and is_complete(found)}
+        found = report(target, ["certificates"], only("certificates", "authentication"), *mine, **once)["certificates"]
         assert found["severity"] == "warning"
         assert found["text"].endswith(f": {served.cert} of default, {url} of default.")
         lines = [
@@ -236,7 +249,11 @@ def test_certificates_are_logged_exported_and_checked_as_they_are_replaced(tmp_p
         }
 
         authority.issue("renewed", days=(-1, 40)).move_to(served)
-        assert report(target, [], "--skip=quorum", *mine)["voters"] == 1
+        report(target, [], "--skip=quorum", SPEED, *mine, **once)
+
+        bundle = tmp_path / "bundle.pem"
+        bundle.write_bytes(authority.issue("unused", days=(-2, -1)).cert.read_bytes() + authority.cert.read_bytes())
+        report(replace(target, ca=str(bundle)), [], only("certificates"), *mine, **once)
 
         authority.issue("expired", days=(-2, -1)).move_to(served)
         found = report(target, ["quorum", "certificates"], "--command-timeout=1s", *mine)["certificates"]
@@ -250,8 +267,96 @@ def test_the_end_of_a_certificate_is_read_as_a_library_reads_it(tmp_path, days):
     certificate = x509.load_pem_x509_certificate(pem)
 
     assert find_first_expiry(later + pem) == certificate.not_valid_after_utc.timestamp()
+    for note in (b"a", b"ab", b"abc"):  # Go skips a block with a header field
+        noted = pem.replace(b"-----\n", b"-----\nComment: " + note + b"\n\n", 1)
+        assert find_first_expiry(later + noted) == find_first_expiry(later)
     der = certificate.public_bytes(Encoding.DER)
     assert {find_expiry(der[:length]) for length in range(len(der))} == {None, find_expiry(der)}
+
+
+def test_the_alarm_corrupt_stays_until_the_operator_disarms_it():
+    with EtcdServer() as server, server.target.rpc_client(command_timeout=PATIENCE_SECONDS) as client:
+        report(server, [], only("alarms", "syncs", "leader-changes"), until=is_complete)  # too young for the last two
+        its_id = client.maintenance.status().header.member_id
+        alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, alarm=rpc.CORRUPT, memberID=its_id)
+        client.call(method.MAINTENANCE_ALARM, alarm)
+
+        found = report(server, ["alarms"], only("alarms"))["alarms"]
+        assert (found["severity"], found["text"][:27]) == ("critical", "The alarm CORRUPT is raised")
+        mend(server, found)
+        assert client.maintenance.alarms().alarms, "pasted as it is, the command must not let wrong data be served"
+        mend(server, {"command": found["command"].rpartition("then: ")[2]})
+        report(server, [], only("alarms"), until=is_complete)
+
+
+@contextmanager
+def grpc_proxy(cluster, folder, *flags):
+    address = f"127.0.0.1:{free_port()}"
+    command = [ours_binary("etcd"), "grpc-proxy", "start", f"--endpoints={','.join(cluster.endpoints)}"]
+    with subprocess.Popen([*command, f"--listen-addr={address}", *flags], cwd=folder) as process:
+        try:
+            target = Target([address])
+            deadline = time.monotonic() + PATIENCE_SECONDS
+            while ctl(target, "get", "key").returncode:
+                assert time.monotonic() < deadline
+            yield target
+        finally:
+            process.kill()
+
+
+def test_a_proxy_is_not_taken_for_a_member(tmp_path):
+    with EtcdCluster() as cluster:
+        with grpc_proxy(cluster, tmp_path, f"--advertise-client-url=127.0.0.1:{free_port()}") as proxy:
+            done = ctl(proxy, "doctor", PATIENT)
+            assert (done.returncode, done.stdout) == (2, "")
+            assert "is a gRPC proxy" in done.stderr
+            both = Target([*proxy.endpoints, *cluster.endpoints])
+            assert report(both, [], USUAL, SPEED, until=is_complete)["working_voters"] == 3
+        # This one lists the real members, and gives each request to the next one.
+        with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy:
+            done = ctl(proxy, "doctor", only("members", "hashes"), PATIENT, f"--dial-timeout={PATIENCE_SECONDS}s")
+            assert done.returncode == 0, done.stdout
+
+
+def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):
+    path, closed = tmp_path / "etcd", f"http://127.0.0.1:{free_port()}"
+    path.write_text(f'#!/bin/sh\nexec {ours_binary("etcd")} "$@" --advertise-client-urls={closed}\n')
+    path.chmod(0o755)
+    with EtcdCluster(executable=str(path)) as cluster:
+        first = Target(cluster.endpoints[:1])
+        flags = (SPEED, "--dial-timeout=1s", "--command-timeout=2s")
+        found = report(
+            first, ["quorum", "members", "authentication"], *flags, until=lambda found: "majority" in str(found)
+        )
+        assert (
+            found["quorum"]["text"] == "The cluster has its majority, but only 1 of 3 voters answer and have a leader."
+        )
+        assert found["quorum"]["severity"] == "warning"
+        assert "systemctl" not in str(found)
+        assert found["authentication"]["text"].endswith(f" at {cluster.endpoints[0]}.")
+
+
+@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
+    port = free_port()
+    with EtcdServer(executable=executable) as server:
+        done = ctl(server, "member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{port}", PATIENT)
+        members = done.stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
+        with start_reference_etcd(
+            tmp_path,
+            binary=executable or ours_binary("etcd"),
+            name="new",
+            peer_port=port,
+            initial_cluster=members,
+            flags=["--initial-cluster-state=existing"],
+            wait=False,
+        ) as learner:
+            report(server, [], only("members", "lag", "hashes"), until=is_complete)
+            deadline = time.monotonic() + PATIENCE_SECONDS
+            while (done := ctl(Target([learner.client_url]), "doctor", "--command-timeout=2s")).stdout:
+                assert time.monotonic() < deadline, done.stdout
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "is a learner" in done.stderr
 
 
 def test_a_member_that_never_started_and_flags_that_are_wrong():

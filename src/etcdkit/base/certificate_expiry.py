@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 from datetime import UTC, datetime
 from functools import lru_cache
+from math import inf
 from typing import Final
 
 from etcdkit.base.pem import read_blocks
@@ -36,11 +37,12 @@ def find_expiry(der: bytes) -> int | None:
 
 
 @lru_cache(maxsize=8)  # each scrape of the metrics asks for the same few files
-def find_first_expiry(pem: bytes) -> int | None:
-    """Return the earliest end of the certificates in a PEM file; None if it has none."""
-    blocks = [block.splitlines() for block in read_blocks(pem) if block is not None]
+def find_first_expiry(pem: bytes, *, after: float = -inf) -> int | None:
+    """Return the earliest end of the certificates in a PEM file that lies after a time; None if there is none."""
+    # As in Go, a block with header fields is no certificate.
+    blocks = [block.splitlines() for block in read_blocks(pem) if block is not None and b":" not in block]
     ends = [find_expiry(base64.b64decode(b"".join(lines[1:-1]))) for lines in blocks if b"CERTIFICATE-" in lines[0]]
-    return min((end for end in ends if end is not None), default=None)
+    return min((end for end in ends if end is not None and end > after), default=None)
 
 
 def format_expiry(seconds: float) -> str:

@@ -29,6 +29,7 @@ LEADER_CHANGES_HOURLY_MAX: Final = 3
 CLOCK_SECONDS_MAX: Final = 1.0
 
 _REPLACE: Final = "etcdctl member remove {id}  # then add it again, with an empty data directory"
+_REACH: Final = "etcdctl doctor --endpoints=ALL_MEMBERS  # from a machine that reaches them"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +43,8 @@ def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
     working = f"{facts.working_voters} of {len(facts.voters)} voters answer and have a leader"
     if not facts.members:
         yield Finding(f"No endpoint lists the members ({facts.list_error}).", "systemctl start etcd", True)
+    elif facts.has_hidden_voters:
+        yield Finding(f"The cluster has its majority, but only {working}.", _REACH)
     elif facts.may_fail < 0:
         command = "systemctl start etcd  # on the missing members; if their disks are lost: etcd --force-new-cluster"
         yield Finding(f"Only {working}, and the cluster needs {facts.quorum}.", command, True)
@@ -59,7 +62,7 @@ def check_members(facts: ClusterFacts) -> Iterator[Finding]:
             yield Finding(f"Member {each.name} was added, but has never started.", command)
         elif not each.answers:
             text = f"Member {each.name} does not answer at {each.endpoint} ({each.error})."
-            yield Finding(text, f"systemctl restart etcd  # on {each.name}")
+            yield Finding(text, _REACH if facts.has_hidden_voters else f"systemctl restart etcd  # on {each.name}")
         elif not each.has_leader and facts.may_fail >= 0:
             peers = " ".join(shlex.quote(f"{url}/version") for other in facts.members for url in other.member.peerURLs)
             yield Finding(f"Member {each.name} has no leader, but the others have.", f"curl {peers}  # on {each.name}")
@@ -105,7 +108,8 @@ def check_alarms(facts: ClusterFacts) -> Iterator[Finding]:
         command = f"{_compaction(facts)} && etcdctl defrag --cluster --rolling --disarm"
         yield Finding("The alarm NOSPACE is raised, so the cluster refuses writes.", command, True)
     if any(alarm.alarm == rpc.CORRUPT for alarm in facts.alarms):
-        command = "etcdctl alarm disarm  # after you have replaced the member whose hash differs"
+        # Disarming comes last: before the repair, it would let clients read the wrong data.
+        command = "etcdctl endpoint hashkv --cluster  # replace the member that differs, then: etcdctl alarm disarm"
         yield Finding("The alarm CORRUPT is raised, so the cluster refuses reads and writes.", command, True)
 
 
@@ -144,8 +148,10 @@ def check_history(facts: ClusterFacts) -> Iterator[Finding]:
 def _compaction(facts: ClusterFacts) -> str:
     revisions = [each.status.header.revision for each in facts.members if each.status is not None]
     compacted = [each.compacted_revision or 0 for each in facts.members]
-    # A second compaction at the same revision is an error, and would end a chain of commands.
-    return f"etcdctl compaction --physical {max(revisions)}" if max(revisions) > max(compacted) else "true"
+    # A large store takes longer than the usual timeout. A second compaction at the same revision is an error, too.
+    # Either would end a chain of commands.
+    command = f"etcdctl compaction --physical --command-timeout=1h {max(revisions)}"
+    return command if max(revisions) > max(compacted) else "true"
 
 
 def check_syncs(facts: ClusterFacts) -> Iterator[Finding]:
@@ -206,7 +212,8 @@ def check_certificates(facts: ClusterFacts) -> Iterator[Finding]:
 def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:
     if urls := [url for each in facts.members for url in each.open_urls]:
         text = f"Clients need neither a password nor a certificate at {', '.join(urls)}."
-        yield Finding(text, "etcdctl user add root && etcdctl user grant-role root root && etcdctl auth enable")
+        command = "etcdctl user add root && etcdctl user grant-role root root"
+        yield Finding(text, f"{command}  # give each client a user, or it is locked out; then: etcdctl auth enable")
 
 
 CHECKS: Final[dict[str, Callable[[ClusterFacts], Iterator[Finding]]]] = {

@@ -58,6 +58,7 @@ class ClusterFacts:
     now: float  # Unix seconds
     members: list[MemberFacts] = field(default_factory=list)
     list_error: str = ""  # why there are no members
+    has_committed: bool = False  # a request that needs a quorum has succeeded
     alarms: list[rpc.AlarmMember] = field(default_factory=list)
     expiries: dict[str, int] = field(default_factory=dict)  # of certificates that belong to no known member
     unchecked: list[str] = field(default_factory=list)  # what could not be read, and why
@@ -78,3 +79,8 @@ class ClusterFacts:
     def may_fail(self) -> int:
         """How many more voters may fail; negative without a quorum."""
         return self.working_voters - self.quorum
+
+    @property
+    def has_hidden_voters(self) -> bool:
+        """Whether voters work that do not answer here: behind a firewall, or at a URL of another network."""
+        return self.may_fail < 0 and self.has_committed

@@ -12,7 +12,7 @@ from etcdkit.base.certificate_expiry import find_expiry
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.etcdctl.member_metrics import fetch_metrics, parse_metrics
 from etcdkit.client.rpc.aio import AsyncRpcClient
-from etcdkit.client.rpc.endpoint import TLS_ALWAYS, Endpoint
+from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import split_host_port
 
 # The header Date has whole seconds, and a server may keep one for a second.
@@ -49,9 +49,9 @@ def read_expiry(url: str, seconds: float) -> int:
     return expiry
 
 
-async def is_open(url: str, seconds: float) -> bool:
+async def is_open(url: str, seconds: float, *, uses_tls: bool) -> bool:
     """Return whether a client without a password and without a certificate may read keys."""
-    context = _anonymous_context() if Endpoint(url).tls == TLS_ALWAYS else None
+    context = _anonymous_context() if uses_tls else None
     async with AsyncRpcClient([url], dial_timeout=seconds, command_timeout=seconds, ssl_context=context) as client:
         try:
             await client.kv.get(b"\0", count_only=True, serializable=True)

@@ -9,6 +9,7 @@ import asyncio
 import time
 from collections.abc import Awaitable
 from contextlib import suppress
+from math import inf
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -62,8 +63,15 @@ class Survey:
         calls = [self._client(each).cluster.member_list(linearizable=False) for each in given]  # needs no quorum
         results = await asyncio.gather(*map(_attempt, calls))
         lists = {each: found for each, found in zip(given, results, strict=True) if not isinstance(found, EtcdError)}
+        # A gRPC proxy lists proxies in place of the members, without ids.
+        proxies = [each for each, found in lists.items() if not any(member.ID for member in found.members)]
+        lists = {each: found for each, found in lists.items() if each not in proxies}
         if not lists:
             _exit_if_refused(results)
+            for each, is_learner in zip(given, await asyncio.gather(*map(self._is_learner, given)), strict=True):
+                if each in proxies or is_learner:
+                    kind = "a gRPC proxy" if each in proxies else "a learner"
+                    raise Exit(BAD_CONNECTION, f"{each} is {kind}: doctor needs the endpoint of a voter (--endpoints)")
             self._facts.list_error = "; ".join(f"{each}: {error}" for each, error in zip(given, results, strict=True))
             for each in filter(self._uses_tls, given):  # an expired certificate may be the cause
                 self._facts.expiries |= await self._read_served_certificate(each)
@@ -77,14 +85,33 @@ class Survey:
         members = sorted(newest.members, key=lambda member: (member.name, member.ID))
         self._facts.members = [MemberFacts(member=member, endpoint=known.get(member.ID, "")) for member in members]
 
+    async def _is_learner(self, endpoint: str) -> bool:
+        """Ask the metrics: the refusal of a learner of 3.5 is retried until it looks like a timeout."""
+        context, seconds = self._session.make_ssl_context(), self._session.command_seconds
+        try:
+            metrics, _ = await asyncio.to_thread(probes.read_metrics, endpoint, context, seconds)
+        except NoMetrics:
+            return False
+        return bool(metrics.get("etcd_server_is_learner", {}).get(""))
+
     def _read_own_certificates(self) -> None:
         for flag in ("cert", "cacert"):
             path = Path(self._session.flags.string(flag))
-            if path.is_file() and (expiry := find_first_expiry(path.read_bytes())) is not None:
+            # A bundle, such as the system's, may have expired CAs. If a member has answered, it needs none of them.
+            after = self._facts.now if flag == "cacert" and self._facts.members else -inf
+            if path.is_file() and (expiry := find_first_expiry(path.read_bytes(), after=after)) is not None:
                 self._facts.expiries[f"{path} (--{flag})"] = expiry
 
     async def _read_member(self, each: MemberFacts) -> None:
-        candidates = [each.endpoint] if each.endpoint else list(each.member.clientURLs)
+        # A given endpoint may be a proxy, which passes each request to another member.
+        if not each.endpoint or await self._read_status(each, [each.endpoint]):
+            await self._read_status(each, list(each.member.clientURLs))
+        await asyncio.gather(self._read_metrics(each), self._read_certificates(each), self._find_open_urls(each))
+        if each.answers and each.status is None:  # a learner takes no logins, nor does a member without a leader
+            self._facts.unchecked.append(f"the status of {each.name}: {each.error}")
+
+    async def _read_status(self, each: MemberFacts, candidates: list[str]) -> bool:
+        """Return whether another member has answered in its place."""
         results = await asyncio.gather(*(_attempt(self._client(url).maintenance.status()) for url in candidates))
         _exit_if_refused(results)
         for url, found in zip(candidates, results, strict=True):
@@ -94,10 +121,8 @@ class Survey:
                 each.endpoint, each.error = url, f"member {format_id(found.header.member_id)} answers there"
             else:
                 each.endpoint, each.error, each.status = url, "", found
-                break
-        await asyncio.gather(self._read_metrics(each), self._read_certificates(each), self._find_open_urls(each))
-        if each.answers and each.status is None:  # a learner takes no logins, nor does a member without a leader
-            self._facts.unchecked.append(f"the status of {each.name}: {each.error}")
+                return False
+        return not all(isinstance(found, EtcdError) for found in results)
 
     async def _read_metrics(self, each: MemberFacts) -> None:
         if not each.endpoint:
@@ -130,7 +155,11 @@ class Survey:
         if each.status is None:
             return
         for url in each.member.clientURLs:
-            if await probes.is_open(url, self._session.dial_seconds):
+            if await probes.is_open(url, self._session.dial_seconds, uses_tls=self._uses_tls(url)):
+                each.open_urls.append(url)
+        url = each.endpoint  # from here, the advertised ones may be out of reach
+        if not each.open_urls and url not in each.member.clientURLs:
+            if await probes.is_open(url, self._session.dial_seconds, uses_tls=self._uses_tls(url)):
                 each.open_urls.append(url)
 
     async def _read_hashes(self) -> None:
@@ -155,6 +184,9 @@ class Survey:
         except EtcdError as error:
             self._facts.unchecked.append(f"the hash of {each.name}: {error}")
             return
+        if found.header.member_id != each.member.ID:
+            self._facts.unchecked.append(f"the hash of {each.name}: another member answers at {each.endpoint}")
+            return
         if not revision:
             each.compacted_revision = max(found.compact_revision, 0)
         # The header of etcd 3.5 may be newer than its hash, unless nothing was written meanwhile.
@@ -165,7 +197,9 @@ class Survey:
     async def _read_later_status(self, each: MemberFacts) -> None:
         if each.status is not None:
             with suppress(EtcdError):
-                each.later_status = await self._client(each.endpoint).maintenance.status()
+                found = await self._client(each.endpoint).maintenance.status()
+                if found.header.member_id == each.member.ID:
+                    each.later_status = found
 
     async def _read_alarms(self) -> None:
         """The request needs a quorum."""
@@ -173,6 +207,7 @@ class Survey:
             if each.status is not None and each.has_leader:
                 with suppress(EtcdError):
                     self._facts.alarms = list((await self._client(each.endpoint).maintenance.alarms()).alarms)
+                    self._facts.has_committed = True
                     return
         if self._facts.members:
             self._facts.unchecked.append("the alarms: no member with a leader has answered")
