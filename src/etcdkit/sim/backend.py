@@ -13,7 +13,7 @@ compares the two, crashes included.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import Any, Final, Protocol
 
@@ -159,11 +159,7 @@ class VirtualBackend:
         return value
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
-        return self.get_many(buckets.KEY, records)
-
-    def get_many(self, bucket: Bucket, keys: Iterable[bytes]) -> list[bytes | None]:
-        table = self.database.tables[bucket]
-        return [table.get(key) for key in keys]
+        return [self.get(buckets.KEY, record) for record in records]
 
     def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
         table = self.database.tables[bucket]

@@ -80,7 +80,7 @@ class Pair:
                 if bucket != buckets.META or not limit:  # the real one keeps its index apart until it commits
                     assert mine == theirs
             keys = [b"a", b"c", b"x"]
-            assert self.virtual.get_many(bucket, keys) == self.real.get_many(bucket, keys)
+            assert [self.virtual.get(bucket, key) for key in keys] == [self.real.get(bucket, key) for key in keys]
             assert self.virtual.get(bucket, b"b") == self.real.get(bucket, b"b")
 
 

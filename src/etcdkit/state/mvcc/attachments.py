@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Protocol
 
-NO_LEASE = 0
-
 
 class LeaseAttachments(Protocol):
     """The lessor, as the store uses it."""

@@ -6,7 +6,7 @@ mypyc would accept only one of the two if its parameter had a class as its type.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -44,8 +44,6 @@ class BucketStore(Protocol):
 
     def get_records(self, records: Sequence[bytes], /) -> list[bytes | None]:
         """Return the values of the first of `records`: at least one, and as many as one turn may read."""
-
-    def get_many(self, bucket: Bucket, keys: Iterable[bytes], /) -> list[bytes | None]: ...
 
     def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]: ...
 

@@ -15,8 +15,7 @@ from __future__ import annotations
 
 import resource
 import time
-from collections.abc import Iterable, Sequence
-from itertools import repeat
+from collections.abc import Sequence
 from typing import Any, Final, NoReturn
 
 import lmdb
@@ -161,20 +160,6 @@ class Layers:
         except lmdb.Error as error:
             self._poison(error)
         return values
-
-    def get_many(self, bucket: Bucket, keys: Iterable[bytes]) -> list[bytes | None]:
-        """Return the values of many keys, in their order."""
-        live: Table = self._live[bucket]
-        frozen: Table = self._frozen[bucket]
-        if bucket in buckets.WITH_LONG_KEYS or self._appended.parts:
-            return [self.get(bucket, key) for key in keys]
-        get, db = self._reader.get_stored, self._reader.dbs[bucket]
-        try:
-            if not live and not frozen:
-                return list(map(get, keys, repeat(None), repeat(db)))
-            return [live[key] if key in live else frozen[key] if key in frozen else get(key, None, db) for key in keys]
-        except lmdb.Error as error:
-            self._poison(error)
 
     def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
         """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all)."""

@@ -28,7 +28,7 @@ def check_reads(backend: Backend, model: Table, rng: random.Random) -> None:
     """`model` has None for deleted records."""
     keys = [*model, encode_revision(STEPS + 1, 0)]
     values = [model.get(key) for key in keys]
-    assert [backend.get(KEY, key) for key in keys] == backend.get_many(KEY, keys) == values
+    assert [backend.get(KEY, key) for key in keys] == values
     assert backend.get(LEASE, rng.choice(keys)) is None and backend.scan(LEASE, b"", None) == []
     items = [(key, value) for key, value in sorted(model.items()) if value is not None]
     if items:

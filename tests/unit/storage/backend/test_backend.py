@@ -52,7 +52,12 @@ def test_reads_see_live_over_frozen_over_lmdb(backend: Backend) -> None:
             assert backend.is_committing()
 
     assert backend.get(buckets.LEASE, b"same") == b"live"
-    assert backend.get_many(buckets.LEASE, [b"3", b"x", b"1", b"2"]) == [b"live", None, b"lmdb", b"frozen"]
+    assert [backend.get(buckets.LEASE, name) for name in (b"3", b"x", b"1", b"2")] == [
+        b"live",
+        None,
+        b"lmdb",
+        b"frozen",
+    ]
     assert backend.scan(buckets.LEASE, b"", None) == [
         (b"1", b"lmdb"),
         (b"2", b"frozen"),
@@ -208,7 +213,7 @@ def test_long_and_reserved_keys_are_listed_by_their_real_names(tmp_path: Path) -
         assert backend.scan(buckets.AUTH_USERS, b"", None) == expected
         assert backend.scan(buckets.AUTH_USERS, b"b", b"c" * 9999) == expected[1:4]
         assert backend.get(buckets.AUTH_USERS, b"c" * 5000) == b"user ccc"
-        assert backend.get_many(buckets.AUTH_USERS, [b"d" * 600, b"b" * 512]) == [None, b"new"]
+        assert [backend.get(buckets.AUTH_USERS, name) for name in (b"d" * 600, b"b" * 512)] == [None, b"new"]
         backend.end_entry(2, 1)
         backend.flush()
     backend.close()
@@ -336,7 +341,7 @@ def test_it_agrees_with_a_dict(operations: list[tuple[str, bytes, bytes]], limit
                     assert backend.scan(bucket, key, value, limit) == between(key, value)
                 backend.end_entry(index, 1)
                 key = key or b"none"
-                assert backend.get_many(bucket, [key, b"zz"]) == [model.get(key), model.get(b"zz")]
+                assert [backend.get(bucket, name) for name in (key, b"zz")] == [model.get(key), model.get(b"zz")]
                 assert backend.get(bucket, key) == model.get(key)
             assert backend.scan(bucket, b"", None, limit) == between(b"", None)
         finally:
