@@ -12,10 +12,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdkit.base.errors import LeaseNotFound
+from etcdkit.base.isolation import isolated
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
+from etcdkit.state.mvcc.answer import Answer
 
 # The TTL in the response for a lease that does not exist.
 TTL_OF_NONE = -1
@@ -48,13 +50,29 @@ class LeasePrimary:
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease; the caller adds the header. Raise as `renew`."""
         await self._wait_ready()
-        while request.keys and self._lessor.are_keys_changing:
-            await self._wait_ready()
-        answer = self._lessor.time_to_live(request, self._clock())
+        if request.keys and self._lessor.are_keys_changing:
+            answer = await self._describe_after_write(request)
+        else:
+            answer = self._lessor.time_to_live(request, self._clock())
         response = rpc_pb2.LeaseTimeToLiveResponse.FromString(answer.body)
         if response.TTL == TTL_OF_NONE and not response.grantedTTL:
             raise LeaseNotFound
         return response
+
+    async def _describe_after_write(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> Answer:
+        """Read the lease between two entries: under load, a write is in progress at the end of every turn."""
+        answers: list[Answer] = []
+
+        def read() -> None:
+            if self._lessor.is_primary:
+                with isolated("the description of a lease"):
+                    answers.append(self._lessor.time_to_live(request, self._clock()))
+
+        self._lessor.call_after_write(read)
+        await self._wait_ready()
+        if not answers:
+            raise NotPrimary
+        return answers[0]
 
     async def _wait_ready(self) -> None:
         if not await self._leadership_check.wait_confirmed():

@@ -229,6 +229,7 @@ class Applier:
         self._unfinished = None
         self._term = entry.term
         self._finish(entry.index, entry.term)
+        self._lessor.on_write_ended()
         return unfinished.request_id, result
 
     def apply_conf_change(self, entry: Entry, take_into_use: TakeIntoUse) -> MembershipChange:

@@ -95,6 +95,7 @@ class Lessor:
         # (when, lease id). An entry counts only if the lease's checkpoint_at is the same.
         self._checkpoint_heap: list[tuple[float, int]] = []
         self._checkpoint_resets: dict[int, None] = {}  # renewed leases whose checkpoint is outdated
+        self._after_write: list[Callable[[], None]] = []
         self.granted_count = 0
         self._on_granted = on_granted
         self.revoked_count = 0
@@ -274,6 +275,15 @@ class Lessor:
     def are_keys_changing(self) -> bool:
         """Whether a write in progress may have changed the keys of leases: then leases must not list theirs."""
         return self._store is not None and self._store.is_writing
+
+    def call_after_write(self, read: Callable[[], None]) -> None:
+        """Call `read` once the write in progress has ended, before the next one begins. It must not raise."""
+        self._after_write.append(read)
+
+    def on_write_ended(self) -> None:
+        """An entry that was applied in slices is finished."""
+        while self._after_write:
+            self._after_write.pop()()
 
     def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest, now: float) -> Answer:
         """Return how much time a lease has left; -1 if it does not exist. Raise NotPrimary."""

@@ -9,7 +9,14 @@ import pytest
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, LeaseTimeToLiveRequest
+from etcdkit.pb.rpc_pb2 import (
+    DeleteRangeRequest,
+    LeaseTimeToLiveRequest,
+    PutRequest,
+    RangeRequest,
+    RequestOp,
+    TxnRequest,
+)
 from etcdkit.server.consensus.apply_wait import ApplyWait
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.primary import LeasePrimary
@@ -19,7 +26,7 @@ from etcdkit.storage.backend import Backend
 from tests.unit.event_loop import run
 from tests.unit.server.leases.test_renewer import View
 from tests.unit.state.apply.machine import open_machine
-from tests.unit.state.mvcc.test_deletion import fill
+from tests.unit.state.mvcc.test_deletion import KEYS, fill
 
 
 async def confirmed() -> None:
@@ -82,6 +89,41 @@ def test_keys_are_not_listed_while_a_later_entry_has_deleted_half_of_them(tmp_pa
         apply_wait.advance(3)
 
         assert not (await listing).keys
+        await tasks.close()
+
+    with open_machine(tmp_path) as machine:
+        fill(machine)
+        machine.lessor.promote(0.0, 1.0)
+        run(scenario())
+
+
+def test_keys_are_listed_although_one_write_in_slices_follows_another(tmp_path: Path) -> None:
+    def begin_write(key):
+        put, scan = PutRequest(key=key, lease=7), RangeRequest(key=b"0", range_end=b"1")
+        entry = machine.entry(
+            kinds.TXN, TxnRequest(success=[RequestOp(request_put=put), RequestOp(request_range=scan)])
+        )
+        assert machine.applier.apply_entry(entry) is None and machine.lessor.are_keys_changing
+        return entry
+
+    async def scenario() -> None:
+        view, tasks = View(), TaskOwner(lambda error: None)
+        view.is_leader, view.applied_index, view.committed_index = True, 2, 3
+        leadership_check = LeadershipCheck(view, confirm=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks)
+        apply_wait = ApplyWait(view, seconds_max=600.0)
+        primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
+        listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
+        entry = begin_write(b"a")
+        for key in (b"b", b"c", b"d", b"e"):
+            while not (apply_wait._waiting or listing.done()):
+                await asyncio.sleep(0)
+            machine.finish(entry)
+            entry = begin_write(key)  # in the same turn
+            view.applied_index, view.committed_index = entry.index - 1, entry.index
+            apply_wait.advance(view.applied_index)
+
+        assert listing.done() and listing.result().keys == [*KEYS, b"a", b"b"]
+        machine.finish(entry)
         await tasks.close()
 
     with open_machine(tmp_path) as machine:
