@@ -69,6 +69,19 @@ class RotatingFile:
             self._is_pruning_due = False
             self._prune()
 
+    def follow_path(self) -> None:
+        """Go on with the file that is at the path now: another program may have renamed, deleted or emptied ours."""
+        found = os.fstat(self._descriptor)
+        try:
+            is_ours = os.path.samestat(found, os.stat(self._path))
+        except FileNotFoundError:
+            is_ours = False
+        if is_ours:
+            self._size = found.st_size
+        else:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            self._reopen()
+
     def close(self) -> None:
         os.close(self._descriptor)
 
@@ -79,12 +92,16 @@ class RotatingFile:
         try:
             os.rename(self._path, self._backup_path())
         finally:
-            # The log goes on even if the old file could not be renamed. The old descriptor is closed last: if the
-            # opening fails, its number must not go to another file, which the next line would then be written to.
-            old, self._descriptor = self._descriptor, self._open()
-            os.close(old)
-            self._size = os.fstat(self._descriptor).st_size
+            # The log goes on even if the old file could not be renamed.
+            self._reopen()
             self._is_pruning_due = True
+
+    def _reopen(self) -> None:
+        # The old descriptor is closed last: if the opening fails, its number must not go to another file, which the
+        # next line would then be written to.
+        old, self._descriptor = self._descriptor, self._open()
+        os.close(old)
+        self._size = os.fstat(self._descriptor).st_size
 
     def _backup_path(self) -> Path:
         now = self._wall()

@@ -27,6 +27,7 @@ BATCH_CHARACTERS: Final = 128 * 1024
 SENDERS_MAX: Final = 1024
 _find_escape: Final = re.compile(rb"[^ !#-\[\]-~]").search
 _USER_IN_URL: Final = re.compile(r"(?<=//)[^/]*@")
+_SCHEME: Final = re.compile(r"\w+://")
 
 
 def text_field(label: str, data: bytes) -> str:
@@ -45,8 +46,15 @@ def lease_field(lease: int) -> str:
 
 
 def urls_field(label: str, text: str) -> str:
-    """As `text_field`, without the users and passwords that URLs may have."""
+    """As `text_field`, without the users and passwords that valid URLs may have."""
     return text_field(label, _USER_IN_URL.sub("", text).encode())
+
+
+def without_user(url: str) -> str:
+    """Return a URL without its user and password. It may be invalid: no scheme, or a slash in the password."""
+    start, _, rest = url.rpartition("@")
+    scheme = _SCHEME.match(start)
+    return rest if scheme is None else scheme[0] + rest
 
 
 class _Sender:

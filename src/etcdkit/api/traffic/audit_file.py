@@ -14,11 +14,12 @@ import queue
 import stat
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from etcdkit.base.log import log_warn
-from etcdkit.base.log_output import Output, StreamOutput
+from etcdkit.base.log_output import STDERR, STDOUT, Output, StreamOutput
 from etcdkit.base.log_rotation import LogRotation, RotatingFile
 
 # About 100,000 lines: three seconds of a member under full load.
@@ -106,6 +107,8 @@ class AuditFile:
             note = f'{{"time":"{moment}","dropped":{dropped_total - self._noted_lines}}}\n'
         try:
             if batch or note:
+                if isinstance(output, RotatingFile):
+                    output.follow_path()
                 output.write(batch + note.encode())
             self._noted_lines, self._error = dropped_total, ""
         except OSError as error:
@@ -116,6 +119,12 @@ class AuditFile:
 
 
 def _open_output(path: Path, rotation: LogRotation) -> Output:
+    for standard in (STDOUT, STDERR):
+        # These are not opened anew. A socket, as systemd gives it, cannot be; and in a file, the member's log would
+        # have a position of its own, and write over our lines.
+        with suppress(OSError):
+            if os.path.samestat(path.stat(), os.fstat(standard)) and os.get_blocking(standard):
+                return StreamOutput(standard)
     if path.parent == Path("/dev") or path.parent.name == "fd" or (path.exists() and not path.is_file()):
         # Pipes and devices must not be renamed. O_NONBLOCK: a pipe without a reader is an error, and no endless wait.
         descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_NONBLOCK)

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.api.traffic.audit import lease_field, text_field, urls_field
+from etcdkit.api.traffic.audit import lease_field, text_field, without_user
 from etcdkit.api.traffic.v3_txn import first_key, may_write
 from etcdkit.pb import auth_pb2, v3election_pb2, v3lock_pb2
 from etcdkit.pb import rpc_pb2 as rpc
@@ -133,7 +133,7 @@ def _field(label: str, value: Any) -> str:
     if isinstance(value, bool):
         return f',"{label}":{"true" if value else "false"}'
     if not isinstance(value, int):
-        return urls_field(label, value if isinstance(value, str) else ",".join(value))
+        return text_field(label, (value if isinstance(value, str) else ",".join(map(without_user, value))).encode())
     if label == "lease":
         return lease_field(value)
     if label == "member":

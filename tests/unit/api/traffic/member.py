@@ -104,8 +104,11 @@ async def running_member(directory, log=None, **settings):
     etcd = Etcd(config, log or silent_logger())
     await etcd.start()
     member = Member(etcd)
+    writer = member.traffic.audit and member.traffic.audit.file._thread
     try:
         yield member
     finally:
         await etcd.stop()
         member.channel.close()
+        if writer:
+            writer.join()  # a stop waits for it only briefly

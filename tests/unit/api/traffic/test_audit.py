@@ -86,6 +86,14 @@ def test_writes_have_a_line_and_reads_have_none(tmp_path):
     assert lines[8:] == [{"host": "127.0.0.5", "api": "gateway", "method": "KV/Put", **done, "key": "g", "revision": 4}]
 
 
+def test_a_mistyped_peer_url_shows_no_password(tmp_path):
+    urls = ["http://u:SECRET/@@127.0.0.1:1", "u:SECRET@127.0.0.1:2", "u:SECRET://@127.0.0.1:3", "ftp://127.0.0.1:4"]
+
+    (line,) = audited(tmp_path, lambda it: it.error(method.CLUSTER_MEMBER_ADD, rpc.MemberAddRequest(peerURLs=urls)))
+
+    assert line["peer_urls"] == "http://127.0.0.1:1,127.0.0.1:2,127.0.0.1:3,ftp://127.0.0.1:4"
+
+
 def test_reads_on_request_and_a_restart_appends(tmp_path):
     async def scenario(member):
         await member.call(method.KV_RANGE, rpc.RangeRequest(key=b"a", range_end=b"\0"))

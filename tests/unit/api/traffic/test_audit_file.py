@@ -3,6 +3,9 @@
 import json
 import logging
 import os
+import select
+import shutil
+import socket
 import subprocess
 import sys
 
@@ -72,6 +75,51 @@ def test_an_existing_file_is_made_private_and_its_cut_line_is_ended(tmp_path):
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b'{"cut\n{}\n', 0o600)
 
 
+@pytest.mark.parametrize("change", ["renamed", "replaced", "deleted", "folder deleted", "emptied"])
+def test_another_program_rotates_the_file(tmp_path, change):
+    path = tmp_path / "logs/audit.log"
+    file = opened(path, max_size_megabytes=1)
+    file.add(BATCH * 4, 1024)
+    run(until(lambda: file._handled_lines))
+    if change == "deleted":
+        path.unlink()
+    elif change == "folder deleted":
+        shutil.rmtree(path.parent)
+    elif change != "emptied":
+        path.rename(tmp_path / "old")
+    if change in ("replaced", "emptied"):
+        path.write_bytes(b"")
+    file.add(b"{}\n", 1)
+    finish(file)
+
+    assert ([each.read_bytes() for each in path.parent.iterdir()], file.dropped_total) == ([b"{}\n"], 0)
+
+
+TO_STDOUT = """
+import os
+from pathlib import Path
+from etcdkit.api.traffic.audit_file import AuditFile, LogRotation
+from etcdkit.base.log import silent_logger
+
+file = AuditFile(Path("/dev/stdout"), LogRotation(), silent_logger())
+file.open()
+file.add(b"audit\\n", 1)
+thread = file._thread
+file.close()
+thread.join()
+os.write(1, b"other\\n")
+"""
+
+
+def test_standard_output_may_be_a_socket_as_with_systemd_or_a_file_that_the_log_shares(tmp_path):
+    ours, theirs = socket.socketpair()
+    with ours, theirs, open(tmp_path / "out", "wb") as out:
+        for output in (theirs, out):
+            subprocess.run([sys.executable, "-c", TO_STDOUT], stdout=output, check=True)
+
+        assert ours.recv(12, socket.MSG_WAITALL) == (tmp_path / "out").read_bytes() == b"audit\nother\n"
+
+
 def test_a_stuck_disk_costs_counted_lines_and_does_not_hold_up_the_stop(tmp_path):
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
@@ -81,7 +129,9 @@ def test_a_stuck_disk_costs_counted_lines_and_does_not_hold_up_the_stop(tmp_path
         log, warnings = recording_logger()
         file = opened(pipe, log)
         thread, fitting = file._thread, QUEUED_BYTES_MAX // len(BATCH)
-        for _ in range(fitting + 3):
+        file.add(BATCH, 256)
+        select.select([reader], [], [])  # now the thread is stuck, and sees all drops at once
+        for _ in range(fitting + 2):
             file.add(BATCH, 256)
         file.report_drops(0.0)
         file.close()
