@@ -35,15 +35,17 @@ def test_a_client_with_a_certificate_in_all_apis(tmp_path):
         output("put", "/a/\x1b[2J/1", "v")
         for verb, path, body in (("POST", "/v3/kv/put", b'{"key":"Zw=="}'), ("PUT", "/v2/keys/old", b"value=1")):
             urllib.request.urlopen(urllib.request.Request(url + path, body, method=verb), context=context).close()
+        page = urllib.request.Request(url + "/dashboard/api/delete", b'{"prefix":"ZA=="}', {"X-Etcd-Dashboard": "1"})
+        urllib.request.urlopen(page, context=context).close()
         (top,), text = json.loads(output("top", "-w=json")), output("top", "--limit=1")
 
-    assert [(row["address"], row["writes"]) for row in top["clients"] if row["user"] == "shop"] == [("127.0.0.1", 3)]
-    assert [row["prefix"] for row in top["prefixes"]] == ["/a/\\x1b[2J/", "g", "/v2/keys/old"]
+    assert [(row["address"], row["writes"]) for row in top["clients"] if row["user"] == "shop"] == [("127.0.0.1", 4)]
+    assert [row["prefix"] for row in top["prefixes"]] == ["/a/\\x1b[2J/", "g", "/v2/keys/old", "d"]
     names = [line[60:] for line in text.splitlines()[2:]]
     assert names[:2] + names[-3:] == ["CLIENT", "127.0.0.1 shop", "PREFIX", "/a/\\x1b[2J/", "(other)"]
     lines = [json.loads(line) for line in (tmp_path / "audit.log").read_text().splitlines()]
     assert [(line["api"], line["certificate"]) for line in lines] == [
-        (api, "shop") for api in ("grpc", "gateway", "v2")
+        (api, "shop") for api in ("grpc", "gateway", "v2", "dashboard")
     ]
 
 

@@ -49,8 +49,10 @@ def add_dashboard(
             return answer.body.decode(errors="replace")
         return ""
 
-    def connect(token: str, address: str) -> MemberCalls:
-        return MemberCalls(methods, server.member_id, peers, read_metrics, token=token, address=address)
+    def connect(token: str, address: str, common_name: str | None) -> MemberCalls:
+        return MemberCalls(
+            methods, server.member_id, peers, read_metrics, token=token, address=address, common_name=common_name
+        )
 
     return DashboardMount(
         app,

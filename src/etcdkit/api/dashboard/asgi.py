@@ -32,7 +32,7 @@ class DashboardMount:
     def __init__(
         self,
         inner: ASGIApp,
-        connect: Callable[[str, str], ClusterCalls],
+        connect: Callable[[str, str, str | None], ClusterCalls],
         *,
         hosts: frozenset[str],
         reach: str,
@@ -40,7 +40,7 @@ class DashboardMount:
         is_auth_enabled: Callable[[], bool],
         session: Mapping[str, Any],
     ) -> None:
-        """`connect` returns the calls for a token and an address; `hosts` are further names of this member."""
+        """`connect` returns the calls for a token, address and common name; `hosts` are more names of this member."""
         self._inner = inner
         self._connect = connect
         self._reach = reach
@@ -63,9 +63,12 @@ class DashboardMount:
             await self._inner(scope, receive, send)  # as if there were no dashboard
             return
         request = DashboardRequest(scope["method"], path, headers, b"", scope.get("scheme") == "https")
-        await _send(await self._answer(request, receive, address, is_local=is_local), receive, send, request.method)
+        calls = self._connect(request.token, address, scope.get("state", {}).get("common_name"))
+        await _send(await self._answer(request, receive, calls, is_local=is_local), receive, send, request.method)
 
-    async def _answer(self, request: DashboardRequest, receive: Receive, address: str, *, is_local: bool) -> Reply:
+    async def _answer(
+        self, request: DashboardRequest, receive: Receive, calls: ClusterCalls, *, is_local: bool
+    ) -> Reply:
         refusal = self._dashboard.refuse(request)
         if refusal is not None:
             return refusal
@@ -75,7 +78,7 @@ class DashboardMount:
         is_auth_enabled = self._is_auth_enabled()
         return await self._dashboard.answer(
             request._replace(body=body),
-            self._connect(request.token, address),
+            calls,
             may_change=is_local or is_auth_enabled or self._changes_without_auth,
             session={**self._session, "has_auth": is_auth_enabled},
         )

@@ -91,6 +91,7 @@ class MemberCalls:
         *,
         token: str,
         address: str,
+        common_name: str | None = None,
     ) -> None:
         self._methods = methods
         self._member_id = member_id
@@ -98,6 +99,7 @@ class MemberCalls:
         self._read_metrics = read_metrics
         self._token = token.encode()
         self.peer = address
+        self.common_name = common_name  # of the browser's certificate: it names the client, but is never its user
 
     @property
     def is_one_member(self) -> bool:

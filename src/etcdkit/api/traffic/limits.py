@@ -68,6 +68,11 @@ class ClientLimits:
     def charge(self, allowance: Allowance, size: int) -> None:
         allowance.bytes_until = max(allowance.bytes_until, self._loop.time()) + size * self._byte_seconds
 
+    def refund(self, allowance: Allowance, size: int) -> None:
+        """Give back what `maybe_admit` has charged."""
+        allowance.requests_until -= self._request_seconds
+        allowance.bytes_until -= size * self._byte_seconds
+
     def _find(self, client: str | bytes) -> Allowance:
         allowance = self._allowances.get(client)
         if allowance is None:

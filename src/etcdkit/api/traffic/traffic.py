@@ -38,10 +38,18 @@ class Traffic:
 
     def count(self, visit: Visit, space: str, key: bytes, size: int, *, is_write: bool, is_refused: bool) -> None:
         """Count a request that has a weight."""
-        request = LoadRow()
+        request = visit.counted = LoadRow()
         request.requests, request.writes, request.refused = 1, int(is_write), int(is_refused)
         request.bytes_received = size
         visit.rows = self.load.count((visit.address, visit.name), space, key, request, visit.weight)
+
+    def take_back(self, visit: Visit, size: int) -> None:
+        """Undo `maybe_admit` and `count`."""
+        if visit.rows is not None and visit.counted is not None:
+            for row in visit.rows:
+                row.add(visit.counted, -visit.weight)
+        if visit.allowance is not None and self.limits is not None:
+            self.limits.refund(visit.allowance, size)
 
     def count_answer(self, visit: Visit, size: int) -> None:
         if visit.rows is not None:

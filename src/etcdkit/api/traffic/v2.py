@@ -47,8 +47,7 @@ class V2Visit(Visit):
         """Count the request, and return whether it is within its client's limits."""
         traffic = self._traffic
         if traffic.limits is not None:
-            is_renewal = self.method == "PUT" and bool(self._parse(b"refresh").refresh)
-            self._is_refused = not traffic.maybe_admit(self, self.size, is_renewal)
+            self._is_refused = not traffic.maybe_admit(self, self.size, self.method == "PUT" and self._is_renewal())
         if self.weight:
             traffic.count(self, PREFIX, self._key, self.size, is_write=self.is_write, is_refused=self._is_refused)
         if traffic.audit is not None and self.is_write:
@@ -72,6 +71,10 @@ class V2Visit(Visit):
             audit.write(self, fields, result, is_answered)
         except Exception as error:
             report_failure("an audit line", error)
+
+    def _is_renewal(self) -> bool:
+        parsed = self._parse(b"refresh")
+        return bool(parsed.refresh) and parsed.prev_exist is not False  # that would create a key
 
     def _find_result(self, status: int) -> str:
         if self._is_refused:

@@ -40,7 +40,7 @@ EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
         rpc_pb2.RangeRequest(key=b"health", serializable=each).SerializeToString() for each in (False, True)
     ),
     "Maintenance/Alarm": (b"",),
-    "Maintenance/Status": None,
+    "Maintenance/Status": (b"",),
     "Lease/LeaseKeepAlive": None,
 }
 # A larger response is not parsed for the audit log: that would hold up the member.
@@ -136,7 +136,8 @@ class ObservedCall(Visit):
         elif isinstance(origin, HttpOrigin):
             self.api, self.certificate = "gateway", (origin.common_name or "").encode()
         else:
-            self.api = "dashboard"
+            # `MemberCalls` is not imported: the dashboard is loaded only when it is needed.
+            self.api, self.certificate = "dashboard", (getattr(origin, "common_name", None) or "").encode()
 
     def maybe_admit(self, message: bytes) -> bool:
         """Count the request, and return whether it is within its client's limits."""
@@ -260,7 +261,10 @@ class ObservedCall(Visit):
         return self._call.peer_common_name()
 
     def defer(self) -> bool:
-        return self._call.defer()
+        is_deferred = self._call.defer()
+        if is_deferred:  # it will arrive again, as a new request
+            self._traffic.take_back(self, len(self.message))
+        return is_deferred
 
     def start(self) -> None:
         self._call.start()

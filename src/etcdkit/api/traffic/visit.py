@@ -48,6 +48,7 @@ class Visit:
         self.peer = ""  # with the port
         self.username = b""  # Invariant: proven by a token, a password or a certificate, never only claimed.
         self.certificate = b""  # the common name
+        self.counted: LoadRow | None = None  # the request alone
         self.rows: list[LoadRow] | None = None  # in which it is counted
         self.allowance: Allowance | None = None  # which pays for its answer
 

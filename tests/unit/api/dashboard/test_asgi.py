@@ -26,7 +26,7 @@ def ask(
     addresses: list[str] | None = None,
     **headers: str,
 ) -> Reply:
-    def connect(token: str, address: str) -> Any:
+    def connect(token: str, address: str, common_name: str | None) -> Any:
         if addresses is not None:
             addresses.append(address)
 

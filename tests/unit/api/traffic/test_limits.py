@@ -126,12 +126,15 @@ def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):
         assert not await member.error(b"/grpc.health.v1.Health/Check", health_pb2.HealthCheckRequest())
         assert (await member.http("GET", "/health"))[0] == 200
         assert (await member.http("PUT", "/v2/keys/t", b"refresh=true&ttl=600"))[0] == 200
+        # These only look like a renewal and a health check.
+        assert TOO_MANY.encode() in (await member.http("PUT", "/v2/keys/n", b"refresh=true&ttl=9&prevExist=false"))[1]
+        assert await member.error(b"/etcdserverpb.Maintenance/Status", rpc.PutRequest(value=b"ballast")) == TOO_MANY
         assert (await member.gateway_put(b"b", source="127.0.0.5"))[0] == 200
-        assert b'limited_total{limit="bytes"} 7' in (await member.http("GET", "/metrics"))[1]
+        assert b'limited_total{limit="bytes"} 9' in (await member.http("GET", "/metrics"))[1]
 
     lines = audited(tmp_path, scenario, client_limit_bytes=100)
 
-    assert brief(lines, "result").count(("limited",)) == 7
+    assert brief(lines, "result").count(("limited",)) == 9
 
 
 def test_answers_count_users_are_apart_and_a_lock_is_one_request(tmp_path):
@@ -147,3 +150,16 @@ def test_answers_count_users_are_apart_and_a_lock_is_one_request(tmp_path):
             assert not await member.error(LOCK, v3lock_pb2.LockRequest(name=b"a/" + b"l" * 50_000, lease=1), alice)
 
     run(scenario())
+
+
+def test_a_read_that_waits_for_room_on_its_connection_counts_once(tmp_path):
+    """Above 16 MiB of unread answers, the transport puts reads aside and calls their handler again later."""
+
+    async def scenario():
+        async with running_member(tmp_path, client_limit_requests=32) as member:
+            await member.put(b"/large/1", b"x" * 1_000_000)
+            reads = [member.error(method.KV_RANGE, rpc.RangeRequest(key=b"/large/1")) for _ in range(30)]
+            assert not any(await asyncio.gather(*reads))
+            return await member.top()
+
+    assert [(row.requests, row.writes) for row in run(scenario()).prefixes] == [(31, 1)]
