@@ -62,6 +62,8 @@ def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> int:
 def joint_vote(incoming: Collection[int], outgoing: Collection[int], votes: Mapping[int, bool]) -> int:
     """Return the vote of both groups: lost if either lost, won if both won."""
     first = majority_vote(incoming, votes)
+    if not outgoing:
+        return first
     second = majority_vote(outgoing, votes)
     if first == second:
         return first
