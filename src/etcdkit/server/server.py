@@ -156,6 +156,7 @@ class Server:
             self.state.applier,
             slow_seconds=settings.warning_apply_duration_seconds,
             log=self.log,
+            clock=environment.loop.time,
         )
         self.raft_loop = self._build_raft_loop(environment.loop, self.state.applier)
         self.tasks = TaskOwner(on_failure=self.raft_loop.fail)

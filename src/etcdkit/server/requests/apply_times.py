@@ -2,15 +2,21 @@
 
 The raft loop records them; /metrics reads the same histograms. Slow and failed requests are also logged, without secret
 fields. Labels are etcd's: `version` is v2 or v3, `op` is the request's name as in etcd's apply code.
+
+In an overload all requests are slow, and the text of a request costs more than to apply it. So the text is made only
+for as many lines as the log's sampling lets pass. The metrics count all requests.
 """
 
 from __future__ import annotations
 
 import logging
+import math
+import time
+from collections.abc import Callable
 from typing import Final, Protocol
 
 from etcdkit.base.errors import Compacted, EtcdError
-from etcdkit.base.log import Duration, log_warn
+from etcdkit.base.log import SAMPLED_FIRST, Duration, log_warn
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.metrics.histogram import Histogram
@@ -60,15 +66,41 @@ class Applied(Protocol):
     applied_method: str
 
 
+class _LineLimit:
+    """Allows SAMPLED_FIRST lines in a second, which begins with the first of them."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._ends_at = -math.inf
+        self._count = 0
+
+    def take(self) -> bool:
+        now = self._clock()
+        if now >= self._ends_at:
+            self._ends_at, self._count = now + 1.0, 0
+        self._count += 1
+        return self._count <= SAMPLED_FIRST
+
+
 class ApplyTimes:
     """Durations by (kind, v2 method, success)."""
 
-    def __init__(self, histograms: Histograms, applied: Applied, *, slow_seconds: float, log: logging.Logger) -> None:
+    def __init__(
+        self,
+        histograms: Histograms,
+        applied: Applied,
+        *,
+        slow_seconds: float,
+        log: logging.Logger,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
         self._applied = applied
         self._histograms = histograms  # those that /metrics shows
         self._by_kind: dict[tuple[int, str, bool], Histogram] = {}
         self._slow_seconds = slow_seconds  # --warning-apply-duration
         self._log = log
+        self._slow_lines = _LineLimit(clock)
+        self._failure_lines = _LineLimit(clock)
         self.slow_total = 0
 
     def note(self, is_good: bool, seconds: float) -> bool:
@@ -90,20 +122,23 @@ class ApplyTimes:
         """Log an entry that was slow or failed. The text is made only here, because that takes time."""
         if not self._applied.applied_kind:
             return
-        request = describe_entry(entry.data)
-        if seconds > self._slow_seconds:
-            self.tell_slow(request=request, result=result, seconds=seconds)
-        if isinstance(result, EtcdError) and not isinstance(result, Compacted):
-            took = Duration(seconds)
+        if seconds > self._slow_seconds and self.count_slow():
+            self.tell_slow(request=describe_entry(entry.data), result=result, seconds=seconds)
+        if isinstance(result, EtcdError) and not isinstance(result, Compacted) and self._failure_lines.take():
+            took, request = Duration(seconds), describe_entry(entry.data)
             log_warn(
                 self._log, "failed to apply request", took=took, request=request, response="", error=_text_of(result)
             )
 
+    def count_slow(self) -> bool:
+        """Count a slow request; return whether to log it with `tell_slow`."""
+        self.slow_total += 1
+        return self._slow_lines.take()
+
     def tell_slow(
         self, *, request: str, result: Result | None, seconds: float, prefix: str = "", response: str | None = None
     ) -> None:
-        """Count and log a slow request. By default, the logged `response` is the size of the answer."""
-        self.slow_total += 1
+        """Log a slow request. By default, the logged `response` is the size of the answer."""
         fields: dict[str, object] = {}
         if isinstance(result, EtcdError):
             fields["error"] = _text_of(result)

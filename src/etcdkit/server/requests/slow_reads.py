@@ -39,6 +39,8 @@ class SlowReads:
 
     @isolated("the log line about a slow read")
     def tell_one(self, read: Read, result: Result, seconds: float) -> None:
+        if not self._times.count_slow():
+            return
         is_range = read.kind == kinds.RANGE
         response = None
         if isinstance(result, Answer):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from etcdkit.base.errors import Compacted, LeaseNotFound
 from etcdkit.base.log import silent_logger
 from etcdkit.pb import raft_internal_pb2
@@ -78,6 +80,21 @@ def test_what_failed_is_told_and_not_counted_as_slow() -> None:
         ("apply request took too long", "etcdserver: requested lease not found"),
         ("failed to apply request", "etcdserver: requested lease not found"),
     ]
+
+
+def test_a_flood_is_counted_and_only_its_beginning_is_told_each_second() -> None:
+    lines, now = Lines(), 5.0
+    times = ApplyTimes({}, Last(), slow_seconds=0.1, log=logger_with(lines), clock=lambda: now)
+    for _ in range(250):
+        times.tell(put_entry(), LeaseNotFound(), 0.2)
+    assert Counter(line["msg"] for line in lines.lines) == {
+        "apply request took too long": 100,
+        "failed to apply request": 100,
+    }
+
+    now = 6.0
+    times.tell(put_entry(), LeaseNotFound(), 0.2)
+    assert (len(lines.lines), times.slow_total) == (202, 251)
 
 
 def test_an_entry_without_a_request_is_not_told() -> None:

@@ -65,3 +65,12 @@ def test_kvs_are_counted_without_reading_them(seed: int) -> None:
     tags = [b"\x12" + encode_varint(len(part)) for part in parts]
     pieces = [piece for pair in zip(tags, parts, strict=True) for piece in pair]
     assert count_kvs([*pieces, encode_tail(count, True)]) == count
+
+
+def test_a_flood_is_counted_and_only_its_beginning_is_told() -> None:
+    lines = Lines()
+    times = ApplyTimes({}, Last(), slow_seconds=0.1, log=logger_with(lines), clock=lambda: 0.0)
+    reads = [Read(1, kinds.RANGE, pb.RangeRequest(key=b"a"))] * 250
+    SlowReads(times, slow_seconds=0.1).tell(reads, {1: Answer(7, b"")}, 0.25)
+
+    assert (len(lines.lines), times.slow_total) == (100, 250)
