@@ -50,7 +50,10 @@ def settle_version(settings: Settings, recovered: Recovered, backend: BucketStor
         version, target = (value, target) if kind == kinds.CLUSTER_VERSION_SET else (version, value)
     is_lowered = False
     if settings.behave_as == AUTO:
-        known = version if is_decided(version) else recovered.joined_version or read_storage_version(backend)
+        # Beside a snapshot, even an undecided version counts: the storage version may be that of a restored database,
+        # on which an earlier release has run as 3.5.
+        is_known = is_decided(version) or (version and not recovered.snapshot.is_empty())
+        known = version if is_known else recovered.joined_version or read_storage_version(backend)
         settings = replace(settings, behave_as=behavior_of(known).name)
     elif recovered.is_just_restored and version:
         # A new cluster may have any version: the keys and all other records are the same in all of them.

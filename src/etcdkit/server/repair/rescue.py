@@ -291,7 +291,7 @@ class _Work:
             past_gaps=self._apply_uncertain,
         )
         exact = 0 if is_start_lost else v2.index
-        self.version = self._find_version(database) or v2.store.find_value(VERSION_PATH) or ""
+        self.version = self._find_version(database, snapshot.index, v2.store.find_value(VERSION_PATH) or "")
         has_v2_api = behavior_of(self.version).has_v2_api
         if not has_v2_api:
             remove_user_content(v2.store)
@@ -310,13 +310,15 @@ class _Work:
         self._name_other_voters(v2.voter_ids if exact >= self._end else v2.voter_ids | members)
         return v2.store
 
-    def _find_version(self, database: StoreReader | BoltReader) -> str:
-        """Return the last cluster version in the log, else that of the database."""
-        later = find_versions(self._verified(self._base.index))
+    def _find_version(self, database: StoreReader | BoltReader, snapshot_index: int, of_v2: str) -> str:
+        """Return the last cluster version in the log, else that of the database or the v2 store, whichever is newer."""
+        later = find_versions(self._verified(max(self._base.index, snapshot_index)))
         stored = dict(_read_items(database, buckets.CLUSTER)).get(records.CLUSTER_VERSION, b"")
         # A damaged database may have any bytes there.
         known = [row.cluster_version for row in BEHAVIORS.values() if row.cluster_version.encode() == stored]
-        return ["", *known, *(version for kind, version in later if kind == CLUSTER_VERSION_SET)][-1]
+        if of_v2 and snapshot_index > self._base.index:
+            known.append(of_v2)
+        return [of_v2, *known, *(version for kind, version in later if kind == CLUSTER_VERSION_SET)][-1]
 
     # -- the report
 

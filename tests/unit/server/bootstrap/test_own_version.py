@@ -255,3 +255,35 @@ def test_before_the_cluster_has_a_version_auto_keeps_that_of_the_first_start(tmp
             return server.settings.behave_as
 
     assert run(scenario(behave_as="3.7")) == run(scenario()) == "3.7"
+
+
+def test_the_storage_version_that_a_release_has_left_does_not_count(tmp_path):
+    """It restored a snapshot of 3.7 as a cluster of 3.5, of which one member has never started."""
+
+    async def as_released(server):
+        await server.service.propose_v2_put("/0/version", "3.0.0")
+        await v2("PUT", "/1/a")(server)
+        server.backend.put(buckets.META, meta.STORAGE_VERSION, b"3.7.0")
+        server.backend.end_batch()
+
+    start(tmp_path / "source", put)
+    restore_into(tmp_path, tmp_path / "source/data")
+    start(tmp_path, as_released)
+
+    assert start(tmp_path) == ("3.5", "3.5.0", None)
+    assert start(tmp_path, has_v2_content)
+
+
+def test_a_rescue_keeps_v2_keys_from_a_snap_file_that_is_newer_than_the_store(tmp_path):
+    member = tmp_path / "data/member"
+    start(tmp_path, put, behave_as="3.6")
+    shutil.copytree(member / "store", tmp_path / "old")
+    start(tmp_path, lower_to("3.5"))
+    start(tmp_path, v2("PUT", "/1/a"))
+    start(tmp_path, snapshot_count=1)
+    for name in ("store", "wal"):
+        shutil.rmtree(member / name)
+    (tmp_path / "old").rename(member / "store")
+
+    with rescue(DataDir(tmp_path / "data"), tmp_path / "scratch") as rescued:
+        assert (rescued.version, rescued.v2store.find_value("/1/a")) == ("3.5.0", "v")
