@@ -5,6 +5,7 @@
 
 Each member names its version when a stream to it is opened. That version counts until the next stream, also while the
 member is down. A member that has not answered since this one started counts as old: it must not block the v2 API.
+Only during a downgrade from 3.6 it counts as new, because all members were.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.state.members.versions import MinorVersion, parse_version
 
+LAST_WITH_V2_KEYS: Final = MinorVersion(3, 5)
 WITHOUT_V2_KEYS: Final = MinorVersion(3, 6)
 WITHOUT_V2_ENTRIES: Final = MinorVersion(3, 7)
 # How long a proposal waits for the first attempt to reach each member, and how often it looks.
@@ -34,9 +36,10 @@ class V2Unsupported(EtcdError):
 class NewerMembers:
     """The versions of the other members, as far as they matter for v2 requests."""
 
-    def __init__(self, membership: ClusterMembership, version_of: Callable[[int], str | None]) -> None:
+    def __init__(self, membership: ClusterMembership, member_id: int, version_of: Callable[[int], str | None]) -> None:
         """`version_of` returns "" if a member has never answered, and None during the first attempt to reach it."""
         self._membership = membership
+        self._member_id = member_id
         self._version_of = version_of
 
     @property
@@ -62,10 +65,22 @@ class NewerMembers:
 
     def check_v2(self) -> None:
         """Raise V2Unsupported if a request of a v2 client, or a SYNC, would stop a member."""
-        member = self.find(WITHOUT_V2_KEYS)
-        if member is not None:
-            name = f" ({member.name})" if member.name else ""
-            raise V2Unsupported(
-                f"etcdserver: v2 writes and quorum reads are refused, because they would stop member "
-                f"{format_id(member.id)}{name}, which runs etcd {self._version_of(member.id)}; use the v3 API"
-            )
+        if (member := self.find(WITHOUT_V2_KEYS)) is not None:
+            raise _refusal(member, f"runs etcd {self._version_of(member.id)}; use the v3 API")
+        if self._membership.downgrade_target != LAST_WITH_V2_KEYS.full:
+            return
+        for member in self._membership.get_members():
+            if member.id != self._member_id and not self._version_of(member.id):
+                raise _refusal(
+                    member,
+                    f"may still run etcd {WITHOUT_V2_KEYS}; start it as {LAST_WITH_V2_KEYS}, remove it, "
+                    "or run `etcdctl downgrade cancel`",
+                )
+
+
+def _refusal(member: Member, which: str) -> V2Unsupported:
+    name = f" ({member.name})" if member.name else ""
+    return V2Unsupported(
+        f"etcdserver: v2 writes and quorum reads are refused, because they would stop member "
+        f"{format_id(member.id)}{name}, which {which}"
+    )

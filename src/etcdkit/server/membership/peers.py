@@ -44,7 +44,7 @@ class Peers:
         self._log = log
         self._known: dict[int, Sequence[str]] = {}
         self.network = connect(self)
-        self.newer = NewerMembers(membership, self.network.server_version)
+        self.newer = NewerMembers(membership, member_id, self.network.server_version)
 
     def start(self, remotes: Sequence[Member]) -> None:
         """Add the members to the transport, and `remotes`: members that our log does not contain yet."""

@@ -50,6 +50,22 @@ def test_only_a_version_that_is_known_to_be_newer_refuses(tmp_path, version, is_
     run(scenario())
 
 
+def test_during_a_downgrade_from_3_6_a_silent_member_refuses(tmp_path):
+    async def scenario():
+        async with beside_another(tmp_path) as (member, versions):
+            member.membership.set_downgrade("3.5.0", mirror=False)
+            with pytest.raises(V2Unsupported, match=r"member b2 \(other\), which may still run.*downgrade cancel"):
+                await put(member)
+
+            versions[OTHER.id] = "3.5.36"
+            await put(member)
+            versions[OTHER.id] = ""
+            member.membership.set_downgrade("3.4.0", mirror=False)
+            await put(member)
+
+    run(scenario())
+
+
 def test_a_request_waits_for_the_first_answer_but_not_for_ever(tmp_path):
     async def scenario():
         async with beside_another(tmp_path) as (member, versions):
