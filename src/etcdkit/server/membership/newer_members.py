@@ -71,11 +71,8 @@ class NewerMembers:
             return
         for member in self._membership.get_members():
             if member.id != self._member_id and not self._version_of(member.id):
-                raise _refusal(
-                    member,
-                    f"may still run etcd {WITHOUT_V2_KEYS}; start it as {LAST_WITH_V2_KEYS}, remove it, "
-                    "or run `etcdctl downgrade cancel`",
-                )
+                advice = f"start it as {LAST_WITH_V2_KEYS}, or remove it"
+                raise _refusal(member, f"may still run etcd {WITHOUT_V2_KEYS}; {advice}")
 
 
 def _refusal(member: Member, which: str) -> V2Unsupported:

@@ -54,7 +54,7 @@ def test_during_a_downgrade_from_3_6_a_silent_member_refuses(tmp_path):
     async def scenario():
         async with beside_another(tmp_path) as (member, versions):
             member.membership.set_downgrade("3.5.0", mirror=False)
-            with pytest.raises(V2Unsupported, match=r"member b2 \(other\), which may still run.*downgrade cancel"):
+            with pytest.raises(V2Unsupported, match=r"member b2 \(other\), which may still run.*or remove it"):
                 await put(member)
 
             versions[OTHER.id] = "3.5.36"
