@@ -122,7 +122,8 @@ def _gather(
     if parsed.positional:
         raise ConfigError(f"'{parsed.positional[0]}' is not a valid flag")
     if parsed.values.get("version"):
-        print(version_text(), end="")
+        behave_as = parsed.values.get("behave-as") or environment.get("ETCD_BEHAVE_AS", "")
+        print(version_text(str(behave_as)), end="")
         raise EarlyExit(EXIT_OK)
     path = _file_name(parsed, environment)
     if path:

@@ -37,3 +37,14 @@ def test_a_wrong_word_is_followed_by_the_right_ones(capfd: pytest.CaptureFixture
         'invalid value "exist" for flag -initial-cluster-state: invalid value',
         "valid values: existing, new",
     ]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "variables", "version"),
+    [([], {}, "3.5.33"), (["--behave-as=3.6"], {}, "3.6.14"), ([], {"ETCD_BEHAVE_AS": "3.7"}, "3.7.1")],
+)
+def test_the_printed_version_follows_behave_as(capfd, arguments, variables, version):
+    with pytest.raises(EarlyExit):
+        prepare(["etcd", "--version", *arguments], variables)
+
+    assert capfd.readouterr().out.startswith(f"etcd Version: {version}\n")
