@@ -86,7 +86,8 @@ def check_v2_flags(config: Config) -> None:
         return
     raise StartError(
         f"this member behaves as etcd {config.behave_as}, which has no v2 API: remove {flag}. "
-        "The v2 API needs a cluster of 3.5; `etcdctl downgrade enable` leads there"
+        "The v2 API needs --behave-as=3.5. A cluster that has run with a later version needs "
+        "`etcdctl downgrade enable` first"
     )
 
 
