@@ -364,7 +364,7 @@ def test_users_and_roles(server: RunningEtcd, client: Client) -> None:
 def test_errors_name_the_endpoint_and_the_cause() -> None:
     endpoint = f"127.0.0.1:{free_port()}"
     with (
-        Client(endpoint, timeout=0.01) as client,
+        Client(endpoint, timeout=2) as client,
         pytest.raises(Unreachable, match=f"^connection refused: {endpoint}$"),
     ):
         client.get("a")
