@@ -95,7 +95,8 @@ def apply_log(machine: Machine, directory: Path) -> int:
     entries = read_contents(str(directory / "member" / "wal"), WalSnapshot(0, 0)).entries
     for entry in entries:
         if entry.type == ENTRY_NORMAL:
-            machine.applier.apply_entry(entry)
+            while machine.applier.apply_entry(entry) is None:  # a large one needs several turns
+                continue
         else:
             machine.applier.apply_conf_change(entry, lambda _: ConfState())
     return len(entries)

@@ -303,7 +303,7 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 SERVER_BUGS: dict[str, Bug] = {
     "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=leasing, first=186
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=leasing, first=328
     ),
     "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
     "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
@@ -314,10 +314,10 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
     ),
     "leases expire while the leader replays its log": Bug(
-        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None, first=100
+        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None, first=153
     ),
     "a snapshot is exported during the replay": Bug(
-        patch=Patch(SnapshotSender, "send", export_during_replay), world=None, first=68
+        patch=Patch(SnapshotSender, "send", export_during_replay), world=None, first=1818
     ),
     "a snapshot has the index of the end of its export": Bug(
         patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping
