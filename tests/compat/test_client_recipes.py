@@ -640,6 +640,17 @@ def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mor
     asyncio.run(scenario())
 
 
+def test_a_mirror_tells_of_an_outage_that_begins_while_it_compares(mortal, monkeypatch):
+    async def scenario():
+        async with AsyncClient(mortal.endpoint, timeout=2 * PATIENCE_SECONDS) as client:
+            scan = client.scan
+            monkeypatch.setattr(client, "scan", lambda *args, **options: mortal.kill() or scan(*args, **options))
+            async with client.mirror("c/") as mirror:
+                await until(lambda: isinstance(mirror.error, Unreachable))
+
+    asyncio.run(scenario())
+
+
 def test_a_call_has_its_own_timeout(mortal):
     async def scenario(client):
         found = await done(client.update("a", lambda old: "1"))

@@ -42,6 +42,9 @@ ASK_SECONDS_FIRST: Final = 0.05
 ASK_SECONDS_MAX: Final = 1.0
 # How long a new watch may take to begin, and the first read in a forked process waits for the present keys.
 CATCH_UP_SECONDS: Final = 5.0
+# The background waits as long for a page of keys, so that an outage shows whatever the client's timeout is. Each
+# failure doubles that up to this limit, for slow links.
+PAGE_SECONDS_MAX: Final = 80.0
 ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"
 
 
@@ -74,6 +77,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         self._following: AsyncBackground | None = None
         self._watcher: AsyncWatcher | None = None
         self._error: EtcdError | None = None
+        self._page_seconds = CATCH_UP_SECONDS
         self.revision = 0
 
     async def __aenter__(self) -> AsyncMirror:
@@ -250,6 +254,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 except EtcdError as error:
                     if not (stopping.is_set() or watcher.state.canceled):
                         self._note(explain(error))
+                        self._page_seconds = min(2 * self._page_seconds, PAGE_SECONDS_MAX)
                         await stopping.wait_for(RETRY_SECONDS)
             if not stopping.is_set():
                 self._note(Closed(ENDED_TEXT))
@@ -289,13 +294,15 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        if own != {self._name(kv): kv async for kv in self._client.scan(self._prefix, revision=revision)}:
+        found = self._client.scan(self._prefix, revision=revision, timeout=self._page_seconds)
+        if own != {self._name(kv): kv async for kv in found}:
             raise _OtherHistory
+        self._page_seconds = CATCH_UP_SECONDS
 
     async def _read_again(self, stopping: AsyncFlag) -> None:
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
-        revision, found = await self._client.read_all(self._prefix)
+        revision, found = await self._client.read_all(self._prefix, timeout=self._page_seconds)
         now = {self._name(kv): kv for kv in found}
         if stopping.is_set():
             return
