@@ -133,6 +133,8 @@ def test_changes_of_members_are_printed_alike(pair: Pair) -> None:
         member_id = added.split()[1]
         pair.check("member list -w json --hex")
         removed = pair.run(f"member remove {member_id} -w json --hex", is_ours=is_ours)[1]
+        # The members are in the order of their ids, and that of the new one is random.
+        added = re.sub(r'(?<=ETCD_INITIAL_CLUSTER=")[^"]*', lambda found: ",".join(sorted(found[0].split(","))), added)
         outputs.append((re.sub(r"Member +\w+", "Member ID", added), removed))
 
     assert outputs[1] == outputs[0]

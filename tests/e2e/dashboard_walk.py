@@ -105,7 +105,7 @@ def move_folders(page: Page, browser: Browser, client: RpcClient) -> None:
     open_key(page, "/registry/", "folder")
     page.wait_text("6 keys begin with this.")
     page.click("Export")
-    saved = wait_file(browser.downloads / "registry.jsonl")
+    saved = wait_file(browser.downloads, "registry.jsonl")
     page.click("Delete all")
     page.type("dialog input", "5")
     page.click("Delete")
@@ -147,7 +147,7 @@ def care(page: Page, browser: Browser) -> None:
     go(page, "care")
     page.click("Download snapshot")
     page.wait_text(".db: ")
-    assert wait_file(next(browser.downloads.glob("etcd-*.db"))).stat().st_size % 512 == 32
+    assert wait_file(browser.downloads, "etcd-*.db").stat().st_size % 512 == 32
     page.click("Compact")
     page.type("dialog input", "5")
     page.click("Compact")
@@ -249,10 +249,10 @@ def search_as_alice(page: Page, folder: Path) -> None:
     assert page.run("document.querySelectorAll('main button').length") == 0
 
 
-def wait_file(path: Path) -> Path:
+def wait_file(folder: Path, pattern: str) -> Path:
     """Return the path when the browser has saved the file."""
     until = time.monotonic() + PATIENCE_SECONDS
-    while not path.exists() or path.with_name(path.name + ".crdownload").exists():
-        assert time.monotonic() < until, f"{path.name} was not saved"
+    while not (path := next(folder.glob(pattern), None)) or any(folder.glob(f"{pattern}.crdownload")):
+        assert time.monotonic() < until, f"{pattern} was not saved"
         time.sleep(0.05)
     return path
