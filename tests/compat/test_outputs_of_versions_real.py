@@ -126,10 +126,13 @@ def test_maintenance_is_reported_alike(pair: Pair) -> None:
 
 
 def test_changes_of_members_are_printed_alike(pair: Pair) -> None:
-    urls = f"--peer-urls=http://127.0.0.1:{free_port()}"
     outputs = []
     for is_ours in (False, True):
-        added = pair.run(f"member add new --learner {urls}", is_ours=is_ours)[1]
+        # An id comes from the URL and the second, and a removed one is refused.
+        url = f"http://127.0.0.1:{free_port()}"
+        code, added, error = pair.run(f"member add new --learner --peer-urls={url}", is_ours=is_ours)
+        assert code == 0, error
+        added = added.replace(url, "URL")
         member_id = added.split()[1]
         pair.check("member list -w json --hex")
         removed = pair.run(f"member remove {member_id} -w json --hex", is_ours=is_ours)[1]
