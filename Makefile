@@ -78,7 +78,7 @@ campaign: dev         ## clusters of 3 and 5 killed, paused, cut off, ROUNDS tim
 attacks: dev          ## hostile clients against a cluster, SECONDS each (default 30, about 25 minutes; needs an idle machine)
 	.venv/bin/python -m tests.e2e.attacks --seconds $(SECONDS) $(ARGS)
 
-sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 4 minutes) from FIRST on: docs/simulator.md
+sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 6 minutes) from FIRST on: docs/simulator.md
 	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 v2-compare: dev       ## the v2 API of ours and of the real 3.4.23: the same 2,000 random requests, for each of ten seeds
