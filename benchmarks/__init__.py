@@ -9,6 +9,7 @@
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
     clients     the load clients, each in its own process, and the empty server that measures their limit
+    paired      a command of its own: a small difference between two builds, or the cost of a flag
 
 How to read the results, and what they do not show: docs/benchmarks.md.
 """

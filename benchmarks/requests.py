@@ -64,15 +64,16 @@ class H2loadWrites:
             return self.measure_on(bench, member)
 
     def measure_on(self, bench: Workbench, server: Server) -> dict[str, Sample]:
-        """Measure this server, which has no data yet."""
+        """Measure this server, which has no other writers."""
         requests = bench.count(self.shape.requests)
         warm_up = bench.warm_up(requests)
+        before = revision_of(server)
         # The key must exist, because the transactions compare it.
         with asking(server) as channel:
             channel.unary(messages.PUT_PATH, messages.put(), CHECK_SECONDS_MAX)
         load = grpc_load(bench, server, self.shape, self.path, self.message)
         _, sample = measured_run(server, load, connections=self.shape.connections, requests=requests, warm_up=warm_up)
-        check_equal("revisions", expected=REVISION_FIRST + 1 + warm_up + requests, found=revision_of(server))
+        check_equal("revisions", expected=before + 1 + warm_up + requests, found=revision_of(server))
         return {self.row.name: sample}
 
 
@@ -95,7 +96,7 @@ class H2loadReads:
             return self.measure_on(bench, member)
 
     def measure_on(self, bench: Workbench, server: Server) -> dict[str, Sample]:
-        """Measure this server, which has no data yet."""
+        """Measure this server, which has no other keys."""
         requests = bench.count(self.shape.requests)
         answer_bytes = self._fill(server)
         warm_up = bench.warm_up(requests)
