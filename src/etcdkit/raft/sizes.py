@@ -36,12 +36,15 @@ def entry_size(entry: Entry) -> int:
 
 def payload_size(entries: list[Entry]) -> int:
     """Return the bytes of data in `entries`: what flow control counts."""
-    return sum([len(entry.data) for entry in entries])
+    size = 0
+    for entry in entries:  # compiled, this is faster than sum()
+        size += len(entry.data)
+    return size
 
 
 def size_bound(entries: list[Entry]) -> int:
     """Return a number that the encoded entries do not exceed."""
-    return sum([len(entry.data) for entry in entries]) + ENTRY_OVERHEAD_BYTES_MAX * len(entries)
+    return payload_size(entries) + ENTRY_OVERHEAD_BYTES_MAX * len(entries)
 
 
 def limit_size(entries: list[Entry], max_size: int) -> list[Entry]:

@@ -9,7 +9,7 @@ Bytes that are not a transaction cause the error that a Go server returns for a 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -78,7 +78,8 @@ def malformed() -> EtcdError:
 
 def read_request(request: TxnRequest) -> TxnPlan:
     """Parse a request; nested transactions stay spans."""
-    return TxnPlan(list(request.compare), _ops_of(request.success), _ops_of(request.failure))
+    # Slices, because each iteration over a repeated field ends with an IndexError, which is slow.
+    return TxnPlan(request.compare[:], _ops_of(request.success[:]), _ops_of(request.failure[:]))
 
 
 def read_all(request: TxnRequest) -> TxnPlan:
@@ -111,7 +112,7 @@ def read_nested(span: Span) -> TxnPlan:
     return TxnPlan(compares, branches[2], branches[3])
 
 
-def _ops_of(messages: Iterable[RequestOp]) -> list[Op]:
+def _ops_of(messages: list[RequestOp]) -> list[Op]:
     ops = []
     for message in messages:
         name = message.WhichOneof("request")
