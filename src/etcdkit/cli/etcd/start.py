@@ -28,7 +28,7 @@ from etcdkit.embed.settings.initial_cluster import check_before_resolving
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 from etcdkit.embed.settings.validate import check_config, check_start
-from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables
+from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables, hide_passwords
 
 EXIT_OK: Final = 0
 EXIT_REFUSED: Final = 1
@@ -147,7 +147,7 @@ def _read_file(path: str, log: logging.Logger) -> ParsedServerFlags:
 
 
 def _refuse(log: logging.Logger, arguments: Sequence[str], error: ConfigError, *, path: str) -> None:
-    log_info(log, "Running: ", args=list(arguments))
+    log_info(log, "Running: ", args=hide_passwords(arguments))
     log_warn(log, "failed to verify flags", error=error)
     if isinstance(error, AdvertiseUrlsUnset):
         log_warn(log, "advertise client URLs are not set", error=error)
@@ -169,7 +169,7 @@ def _check(config: Config, arguments: Sequence[str], log: logging.Logger, *, pat
         raise EarlyExit(EXIT_REFUSED) from None
     if path:
         log_info(log, LOADED_TEXT, path=path)
-    log_info(log, "Running: ", args=list(arguments))
+    log_info(log, "Running: ", args=hide_passwords(arguments))
     config, host = with_default_cluster(config)
     if host:
         log_info(log, "detected default host for advertise", host=host)

@@ -9,7 +9,8 @@ Upstream: pkg/flags.SetFlagsFromEnv.
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Final
 
 from etcdkit.base.go_text import quote_text
@@ -64,10 +65,22 @@ def _check_others(
             log_warn(log, "unrecognized environment variable", environment_variable=f"{variable}={shown}")
 
 
-def _hide_password(variable: str, value: str) -> str:
-    """Return a variable's value for the log. ETCD_AUTO_JOIN_PASSWORD does not exist, but is easy to guess."""
-    if variable.endswith("_PASSWORD") and value:
+def hide_passwords(arguments: Sequence[str]) -> list[str]:
+    """Return a command line for the log. A flag's value follows its `=`, or is the next argument."""
+    shown = []
+    for previous, argument in pairwise(["", *arguments]):
+        flag, equals, value = argument.partition("=")
+        if flag.startswith("-") and equals:
+            argument = f"{flag}={_hide_password(flag, value)}"
+        is_value = previous.startswith("-") and "=" not in previous
+        shown.append(_hide_password(previous, argument) if is_value else argument)
+    return shown
+
+
+def _hide_password(name: str, value: str) -> str:
+    """Return the value of a flag or variable. ETCD_AUTO_JOIN_PASSWORD does not exist, but is easy to guess."""
+    if name.endswith(("_PASSWORD", "-password")) and value:
         return HIDDEN
-    if variable.endswith("_USER") and ":" in value:
+    if name.endswith(("_USER", "-user")) and ":" in value:
         return f"{value.partition(':')[0]}:{HIDDEN}"
     return value

@@ -48,3 +48,20 @@ def test_the_printed_version_follows_behave_as(capfd, arguments, variables, vers
         prepare(["etcd", "--version", *arguments], variables)
 
     assert capfd.readouterr().out.startswith(f"etcd Version: {version}\n")
+
+
+@pytest.mark.parametrize(
+    ("given", "shown"),
+    [
+        (["--auto-join-user=root:s3cret"], ["--auto-join-user=root:(hidden)"]),
+        (["-discovery-user", "root:s3cret=x"], ["-discovery-user", "root:(hidden)"]),
+        (["--discovery-password=s3cret=x"], ["--discovery-password=(hidden)"]),
+        (["--discovery-password", "-s3cret=x"], ["--discovery-password", "(hidden)"]),
+        (["--name=a-password", "--discovery-user=root"], ["--name=a-password", "--discovery-user=root"]),
+    ],
+)
+def test_the_logged_command_line_has_no_password(capfd, given, shown):
+    _, log = refusal(capfd, [*given, "--heartbeat-interval=0"], {})
+
+    assert json.loads(log.splitlines()[0])["args"] == ["etcd", *shown, "--heartbeat-interval=0"]
+    assert "s3cret" not in log
