@@ -29,7 +29,7 @@ class Behavior(NamedTuple):
     publishes_by_v2: bool = True  # attributes and the cluster version are proposed as v2 requests, which 3.4 needs
     has_storage_version: bool = False  # in the bucket meta, and in /version
     keeps_restored_version: bool = False  # a restored cluster has the snapshot's version without a new entry
-    stores_all_checkpoints: bool = False  # of leases, in a cluster of this version, whatever the flags say
+    stores_all_checkpoints: bool = False  # of leases, in a cluster of this version, even without the flag
     lowers_version_first: bool = False  # a downgrade lowers the cluster version before the members are replaced
     refuses_needless_cancel: bool = True  # `downgrade cancel` without a downgrade
     has_short_downgrade_version: bool = False  # 3.6 instead of 3.6.0 in DowngradeResponse
@@ -47,7 +47,7 @@ class Behavior(NamedTuple):
     keys_only_drops_lease: bool = False  # unless the sort target is the value
     checks_client_api_version: bool = False
     translates_maintenance_errors: bool = False  # else those of authentication have the code Unknown
-    shows_root_permission: bool = False  # RoleGet of root: all keys, whatever was granted
+    shows_root_permission: bool = False  # RoleGet of root: all keys, even if fewer were granted
     is_auth_status_public: bool = False
     token_index_lag: int = 0  # a simple token names the index of its entry minus this; Go's members compare it
     hashes_all_compactions: bool = False  # else only with CompactHashCheck; HashKV at their revisions returns these

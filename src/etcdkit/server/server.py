@@ -14,6 +14,8 @@ time, randomness, disk, network. `embed` runs it in production, `sim` in virtual
     await server.stop()
     server.close()
 
+The file is long because it is the only place that connects the parts: its order shows how a member is built.
+
 Upstream: etcdserver.EtcdServer.
 """
 

@@ -156,7 +156,7 @@ class AutoJoinCluster(SimulatedCluster):
             self.schedule.fail(InvariantError(f"machine {number} removes a member that has data, or is another's"))
 
     def _start_added(self) -> None:
-        """Nobody starts them: they add themselves."""
+        """No operator adds them: they add themselves."""
 
     # -- the network
 

@@ -93,7 +93,7 @@ class VersionOperator:
             cluster.behave_as[each.member_id] = self._rng.choice((AUTO, self._target.name))
         following = self._rng.choice([each for each in (position - 1, position + 1) if 0 <= each < len(_ROWS)])
         self._target, self._is_downgrade = _ROWS[following], following < position
-        # A new member must be able to read whatever the log and the snapshots may have during this step.
+        # A new member must be able to read all entries and snapshots that can exist during this step.
         cluster.behave_as[0] = _ROWS[max(position, following)].name
 
     def _restart_next(self, members: list[SimulatedProcess]) -> None:

@@ -1,7 +1,7 @@
 """The load of the last minute, by client and by prefix.
 
 Time is cut into slots, and each slot has one table of clients and one of prefixes for each depth. A table that is full
-keeps its largest rows, so memory is bounded whatever comes. What it drops is still in the slot's total.
+keeps its largest rows, so memory is bounded under any load. What it drops is still in the slot's total.
 
 The first requests of each second are all counted. Of the later ones fewer and fewer are picked, at random, and each
 counts for those that are skipped.

@@ -1,4 +1,4 @@
-"""The traffic of a member's clients: the one place that every request passes, whatever its API.
+"""The traffic of a member's clients: the one place that the requests of all APIs pass.
 
     v3.py (gRPC, JSON gateway, dashboard), v2.py  >  Traffic  >  load.py    what `top` shows
                                                                  limits.py  requests and bytes a second

@@ -41,7 +41,7 @@ def parse_metrics(body: bytes) -> dict[str, dict[str, float]]:
 
 
 def fetch_metrics(text: str, context: ssl.SSLContext | None, *, seconds: float) -> V2Response:
-    """Return the response of the endpoint `text`, whatever its status. Raise NoMetrics."""
+    """Return the response of the endpoint `text`, also with an error status. Raise NoMetrics."""
     endpoint = Endpoint(text)
     scheme = "https" if endpoint.uses_tls(context is not None) else "http"
     if endpoint.network == "unix":

@@ -42,7 +42,7 @@ ASK_SECONDS_FIRST: Final = 0.05
 ASK_SECONDS_MAX: Final = 1.0
 # How long a new watch may take to begin, and the first read in a forked process waits for the present keys.
 CATCH_UP_SECONDS: Final = 5.0
-# The background waits as long for a page of keys, so that an outage shows whatever the client's timeout is. Each
+# The background waits as long for a page of keys, so that an outage shows even with a long client timeout. Each
 # failure doubles that up to this limit, for slow links.
 PAGE_SECONDS_MAX: Final = 80.0
 ENDED_TEXT: Final = "the mirror is closed: it shows its last state until it is entered again"

@@ -2,11 +2,11 @@
 
 The ids of founding members follow from the flags, so a member without data cannot tell from them whether it has voted
 and acknowledged writes before. Therefore it writes a random ticket to its empty disk, and shows it to the others. A
-founder keeps the tickets that it saw. Who finds its own ticket among them has not lost any data.
+founder keeps the tickets that it saw. A member that finds its own ticket among them has not lost any data.
 
 Rules
   * The ticket is in `member/`, so that it is lost together with the data.
-  * The founders' tickets are on disk before the log is: whoever has founded can tell the others, also after a crash.
+  * The founders' tickets are on disk before the log is: a founder can tell the others, also after a crash.
   * A member gives up its own ticket before it takes part in raft.
 """
 

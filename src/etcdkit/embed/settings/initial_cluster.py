@@ -38,7 +38,7 @@ def check_initial_cluster(config: Config) -> dict[str, tuple[str, ...]]:
 
 
 def check_before_resolving(config: Config) -> None:
-    """Raise StartError for what is wrong with --initial-cluster whatever its host names resolve to."""
+    """Raise StartError for the faults of --initial-cluster that do not depend on its host names."""
     members = parse_initial_cluster(config.initial_cluster)
     own_urls = (*config.initial_advertise_peer_urls, *members.get(config.name, ()))
     check_members(config, members, "" if any(map(has_host_name, own_urls)) else None)

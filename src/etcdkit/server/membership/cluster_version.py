@@ -2,7 +2,7 @@
 
     new leader, then every 4 s:  /version of all members -> the oldest -> proposed if that is an upgrade
 
-While all members have this version, and the cluster has it, too, nobody is asked.
+While all members have this version, and the cluster has it, too, no member is asked.
 
 If a member does not answer, the version does not change; but a cluster without a version gets the lowest possible one,
 so that members can join it. The version never goes down, except to the target of a downgrade. A leader of 3.5

@@ -26,7 +26,7 @@ class Responses:
     """The callers of one member, for its proposals and its reads."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, times: RequestTimes | None = None) -> None:
-        """With `times`, requests are timed: who submits one tells it."""
+        """With `times`, requests are timed: call its `begin` for each one."""
         self.times = times
         self._loop = loop
         self._own_waiters: dict[int, Callable[[Result], None]] = {}

@@ -1,4 +1,4 @@
-"""Creates a snapshot (`.snap`) after every `snapshot_count` applied entries, so that older log entries can be removed.
+"""Creates a snapshot (`.snap`) after every `snapshot_count` applied entries, so that old WAL files can be removed.
 
     due -> v2 store as JSON, one step per turn -> backend on disk up to the snapshot's index -> .snap -> its WAL record
         -> release old WAL files, compact the log in memory

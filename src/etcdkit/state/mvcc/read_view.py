@@ -1,6 +1,6 @@
 """The read view: the keys at one revision. Every read of a request goes through one.
 
-A view sees exactly the records up to its revision, whatever is written meanwhile, and also while a write transaction
+A view sees exactly the records up to its revision, even if more is written meanwhile, and while a write transaction
 has newer ones in the index (`Index.bound_of`). If compaction passes that revision and nothing holds it, the view raises
 Compacted. It never returns a part.
 

@@ -32,7 +32,7 @@ def remove_user_content(store: V2Store) -> None:
     """Leave only what a later etcd accepts."""
     for path in _list_user_content(store):
         store.delete(path, recursive=True)
-    if store.find_value(AUTH_ENABLED) == "true":  # without its users, nobody could log in after a downgrade
+    if store.find_value(AUTH_ENABLED) == "true":  # without its users, no login would work after a downgrade
         store.delete(AUTH_ENABLED)
 
 
