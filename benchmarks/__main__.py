@@ -14,7 +14,7 @@ from typing import Final
 from benchmarks import catalogue, pictures, report
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
-from benchmarks.member import DEBIAN_ETCD, OUR_FLAGS_VARIABLE, REPOSITORY, choose_contenders
+from benchmarks.member import DEBIAN_ETCD, OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, REPOSITORY, choose_contenders
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import Workbench
@@ -32,7 +32,7 @@ def main(arguments: list[str]) -> int:
     """Return the exit code: 0 if everything was measured, whether or not the targets are reached."""
     options = parse(arguments)
     if options.reference:
-        os.environ["ETCDKIT_REFERENCE_BIN"] = str(Path(options.reference).resolve().parent)
+        os.environ[REFERENCE_VARIABLE] = options.reference
     elif not DEBIAN_ETCD.exists():
         print("Debian's etcd 3.4.23 is left out: tools/clients.sh unpacks it", file=sys.stderr)
     os.environ[OUR_FLAGS_VARIABLE] = options.our_flags

@@ -23,7 +23,7 @@ from typing import Final
 
 from benchmarks import catalogue
 from benchmarks.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, end_as_by_ctrl_c
-from benchmarks.member import OUR_FLAGS_VARIABLE, Contender
+from benchmarks.member import OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, Contender
 from benchmarks.process import BenchError, end_all
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import Workbench
@@ -43,9 +43,11 @@ def measure_round(bench: Workbench, scenario: Requests, order: Sequence[Contende
     cores = sorted(os.sched_getaffinity(0))
     with ExitStack() as stack:
         benches = [Workbench(stack.enter_context(bench.fresh_folder()), quick=bench.quick) for _ in order]
+        # Before the members, so that they stop first: after Ctrl-C that ends the loads, for which the pool waits.
+        pool = stack.enter_context(ThreadPoolExecutor(len(order)))
         with running_on(cores[:1]):
             members = [stack.enter_context(bench.fresh_member(contender)) for contender in order]
-        with running_on(cores[1:] or cores), ThreadPoolExecutor(len(order)) as pool:
+        with running_on(cores[1:] or cores):
             samples = dict(zip(order, pool.map(scenario.measure_on, benches, members), strict=True))
     ours, reference = (samples[each][scenario.row.name].server_cpu_us for each in (Contender.OURS, Contender.ETCD))
     assert ours and reference
@@ -86,7 +88,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 
 def main(arguments: list[str]) -> int:
     options = parse(arguments)
-    os.environ["ETCDKIT_REFERENCE_BIN"] = str(options.reference.resolve().parent)
+    os.environ[REFERENCE_VARIABLE] = str(options.reference)
     os.environ[OUR_FLAGS_VARIABLE] = options.our_flags
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:

@@ -1,14 +1,20 @@
 """The paired measurement: which side is the numerator, and where its processes run."""
 
 import os
+import shutil
+import subprocess
+import sys
+import threading
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import pytest
 
 from benchmarks import catalogue, paired
-from benchmarks.member import OUR_FLAGS_VARIABLE, Contender
+from benchmarks.member import OUR_FLAGS_VARIABLE, REPOSITORY, Contender
 from benchmarks.requests import H2loadWrites
 from benchmarks.scenario import Sample, Workbench
+from tests.patience import PATIENCE_SECONDS
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,3 +52,58 @@ def test_one_round_is_refused(capsys):
         paired.parse(["txn", "--rounds=1"])
 
     assert "one round has no spread" in capsys.readouterr().err
+
+
+def run(tmp_path, *arguments):
+    command = [sys.executable, "-m", *arguments]
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}
+    return subprocess.run(
+        command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS
+    )
+
+
+@pytest.mark.parametrize("name, problem", [("etcd-old", "is missing"), ("bin", "is a folder")])
+def test_another_etcd_beside_the_named_reference_is_not_measured_instead(tmp_path, name, problem):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "etcd").symlink_to(shutil.which("false"))
+
+    done = run(tmp_path, "benchmarks", "--quick", "--only=txn", f"--reference={tmp_path / name}")
+
+    assert done.returncode == 2
+    assert f"{name} {problem}" in done.stderr
+
+
+def test_a_refused_flag_is_named_and_not_the_end_of_the_help(tmp_path):
+    done = run(tmp_path, "benchmarks.paired", "txn", "--our-flags=--nonsense")
+
+    assert done.returncode == 1
+    assert done.stderr == "the server ended with 2 while starting:\nflag provided but not defined: -nonsense\n"
+
+
+def test_an_interrupt_does_not_wait_for_the_end_of_the_loads(tmp_path, monkeypatch):
+    began, stopped, was_stopped = threading.Event(), threading.Event(), []
+
+    @contextmanager
+    def fresh_member(self, contender):
+        try:
+            yield contender
+        finally:
+            stopped.set()
+
+    class Interrupted(H2loadWrites):
+        def measure_on(self, bench, server):
+            if server is Contender.OURS:
+                began.wait(PATIENCE_SECONDS)
+                raise KeyboardInterrupt  # it reaches the thread that waits for the results
+            began.set()
+            was_stopped.append(stopped.wait(PATIENCE_SECONDS))
+
+    monkeypatch.setattr(Workbench, "fresh_member", fresh_member)
+    monkeypatch.setattr(os, "sync", lambda: None)
+    puts = catalogue.PUTS[0]
+    scenario = Interrupted(row=puts.row, shape=puts.shape, path=puts.path, message=puts.message)
+
+    with pytest.raises(KeyboardInterrupt):
+        paired.measure_round(Workbench(tmp_path), scenario, paired.ORDERS[0])
+
+    assert was_stopped == [True]
