@@ -30,7 +30,8 @@ from benchmarks.scenario import Workbench
 
 Requests = H2loadReads | H2loadWrites
 
-ROWS: Final[dict[str, Requests]] = {each.row.name: each for each in (*catalogue.PUTS, *catalogue.READS, catalogue.TXN)}
+SCENARIOS: Final[list[Requests]] = [*catalogue.PUTS, *catalogue.READS, catalogue.TXN]
+ROWS: Final = {each.row.name: each for each in SCENARIOS}
 # A round has this part of the row's requests.
 REQUESTS_DIVISOR: Final = 2
 # The sides take turns in starting first.
