@@ -18,6 +18,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 
+from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
 from etcdkit.transport.http1.message import HttpAnswer, HttpFailed
 from etcdkit.transport.http1.request_head import format_head
@@ -117,7 +118,7 @@ async def connect(
             _, protocol = await loop.create_unix_connection(factory, host)
         else:
             local_address = None if tls is None else tls.local_address
-            _, protocol = await loop.create_connection(factory, host, port, local_addr=local_address)
+            protocol = await connect_tcp(factory, host, port, local_address)
     return protocol
 
 

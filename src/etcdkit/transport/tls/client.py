@@ -14,6 +14,7 @@ from functools import partial
 from typing import TypeVar, cast
 
 from etcdkit.base.socket_name import certificate_name
+from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials
 from etcdkit.transport.tls.reasons import handshake_reason
@@ -44,7 +45,7 @@ class TlsClient:
 
         `dial_seconds` limits the time until TCP is connected. The handshake has a limit of its own, as in etcd.
         """
-        dial = partial(self.loop.create_connection, host=host, port=port, local_addr=self.local_address)
+        dial = partial(connect_tcp, host=host, port=port, local_address=self.local_address)
         return await self._open(host, factory, dial, dial_seconds)
 
     async def connect_unix(

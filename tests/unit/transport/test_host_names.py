@@ -1,0 +1,70 @@
+"""Connections by name, while the name server is slow."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import threading
+
+import pytest
+
+from etcdkit.base.log import silent_logger
+from etcdkit.transport.http1.fetch import connect
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from tests.patience import PATIENCE_SECONDS
+
+
+@pytest.fixture
+def port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield listener.getsockname()[1]
+
+
+def places(*addresses):
+    return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (address, 0)) for address in addresses]
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_a_name_that_hangs_is_looked_up_once_and_holds_up_nothing(monkeypatch, port, scheme):
+    over, threads = threading.Event(), []
+
+    def look_up(host, *_, **__):
+        if host == "well.test":
+            return places("127.0.0.1")
+        threads.append(threading.current_thread())
+        over.wait(PATIENCE_SECONDS)
+        raise socket.gaierror(socket.EAI_AGAIN, "no answer")
+
+    async def run():
+        tls = TlsClient(Credentials(TlsSettings(), silent_logger()), loop=asyncio.get_running_loop())
+        for _ in range(40):
+            with pytest.raises(TimeoutError):
+                await connect(scheme, "hangs.test", port, asyncio.Protocol, tls=tls, dial_seconds=0.001)
+        patient = asyncio.create_task(connect(scheme, "hangs.test", port, asyncio.Protocol, tls=tls))
+        await connect("http", "well.test", port, Closing, tls=None)
+        assert not patient.done()
+        over.set()
+        with pytest.raises(socket.gaierror, match="no answer"):
+            await patient
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+    asyncio.run(run())
+    assert [thread.daemon for thread in threads] == [True]
+
+
+def test_each_connection_asks_again_and_tries_all_addresses(monkeypatch, port):
+    answers = [places("127.0.0.2"), places("127.0.0.2", "127.0.0.1")]
+
+    async def run():
+        with pytest.raises(ConnectionRefusedError):
+            await connect("http", "moves.test", port, Closing, tls=None)
+        await connect("http", "moves.test", port, Closing, tls=None)
+
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers.pop(0))
+    asyncio.run(run())
+    assert not answers
+
+
+class Closing(asyncio.Protocol):
+    def connection_made(self, transport):
+        transport.close()
