@@ -6,10 +6,11 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from functools import lru_cache
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdkit.base.pem import read_blocks
 
@@ -19,30 +20,62 @@ WARNING_SECONDS: Final = 30 * 24 * 3600
 _VERSION_TAG: Final = 0xA0
 _UTC_TIME_TAG: Final = 0x17
 _LONG_LENGTH: Final = 0x80
-# After the optional version: serial number, signature algorithm, issuer, validity.
-_VALIDITY_POSITION: Final = 3
+# After the optional version: serial number, signature algorithm, issuer, validity, subject.
+_ISSUER_POSITION: Final = 2
+
+
+class _Certificate(NamedTuple):
+    issuer: bytes
+    expiry: int
+    subject: bytes
 
 
 def find_expiry(der: bytes) -> int | None:
     """Return the end of a certificate's validity in Unix seconds; None if this is no certificate."""
-    try:
-        fields = _split(_split(_split(der)[0][1])[0][1])
-        validity = fields[_VALIDITY_POSITION + (fields[0][0] == _VERSION_TAG)][1]
-        tag, text = _split(validity)[1]
-        if tag == _UTC_TIME_TAG:
-            text = (b"19" if text >= b"50" else b"20") + text
-        return int(datetime.strptime(text.decode(), "%Y%m%d%H%M%SZ").replace(tzinfo=UTC).timestamp())
-    except (IndexError, ValueError):
-        return None
+    certificate = _read(der)
+    return None if certificate is None else certificate.expiry
+
+
+def find_first_expiry(pem: bytes, *, after: float = -inf) -> int | None:
+    """Return the earliest end of the certificates in a PEM file that lies after a time; None if there is none."""
+    return min((each.expiry for each in _read_all(pem) if each.expiry > after), default=None)
+
+
+def find_bundle_expiry(bundle: bytes, own: Sequence[bytes], *, now: float) -> int | None:
+    """Return the earliest end of the CAs in a PEM file, without expired ones that nothing is known to need.
+
+    An expired CA is needed if it has signed a certificate in the PEM files `own` or a valid CA of the bundle, and no
+    valid CA has its name. If all have expired, the last one counts.
+    """
+    authorities = _read_all(bundle)
+    valid = [each for each in authorities if each.expiry > now]
+    if not valid:
+        return max((each.expiry for each in authorities), default=None)
+    signed = [*valid, *(each for pem in own for each in _read_all(pem))]
+    needed = {each.issuer for each in signed} - {each.subject for each in valid}
+    return min(each.expiry for each in authorities if each.expiry > now or each.subject in needed)
 
 
 @lru_cache(maxsize=8)  # each scrape of the metrics asks for the same few files
-def find_first_expiry(pem: bytes, *, after: float = -inf) -> int | None:
-    """Return the earliest end of the certificates in a PEM file that lies after a time; None if there is none."""
+def _read_all(pem: bytes) -> tuple[_Certificate, ...]:
     # As in Go, a block with header fields is no certificate.
     blocks = [block.splitlines() for block in read_blocks(pem) if block is not None and b":" not in block]
-    ends = [find_expiry(base64.b64decode(b"".join(lines[1:-1]))) for lines in blocks if b"CERTIFICATE-" in lines[0]]
-    return min((end for end in ends if end is not None and end > after), default=None)
+    found = [_read(base64.b64decode(b"".join(lines[1:-1]))) for lines in blocks if b"CERTIFICATE-" in lines[0]]
+    return tuple(each for each in found if each is not None)
+
+
+def _read(der: bytes) -> _Certificate | None:
+    try:
+        fields = _split(_split(_split(der)[0][1])[0][1])
+        start = _ISSUER_POSITION + (fields[0][0] == _VERSION_TAG)
+        issuer, validity, subject = (content for _, content in fields[start : start + 3])
+        tag, text = _split(validity)[1]
+        if tag == _UTC_TIME_TAG:
+            text = (b"19" if text >= b"50" else b"20") + text
+        expiry = datetime.strptime(text.decode(), "%Y%m%d%H%M%SZ").replace(tzinfo=UTC)
+    except (IndexError, ValueError):
+        return None
+    return _Certificate(issuer, int(expiry.timestamp()), subject)
 
 
 def format_expiry(seconds: float) -> str:

@@ -23,11 +23,12 @@ import functools
 import json
 import logging
 import ssl
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final, Generic, TypeVar
 
-from etcdkit.base.certificate_expiry import find_first_expiry
+from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
 from etcdkit.base.log import log_warn
 from etcdkit.transport.tls.allowed_names import check_allowed_name
 from etcdkit.transport.tls.chains import sent_chain
@@ -104,12 +105,17 @@ class Credentials:
 
     def find_expiries(self) -> dict[str, int]:
         """Return, by path, when the first certificate of each file expires. The last good content is the one in use."""
-        files: list[PemFile | None] = []
+        own: list[PemFile] = []
+        bundle = None
         with suppress(TlsFilesError):  # files that no port needs are not checked at the start
             if not self.settings.is_empty:
-                files += [self._server_pair.get().cert, self._client_pair.get().cert]
-            files.append(self._find_authorities())
-        return {file.path: end for file in files if file and (end := find_first_expiry(file.content)) is not None}
+                own += [self._server_pair.get().cert, self._client_pair.get().cert]
+            bundle = self._find_authorities()
+        ends = {}
+        if bundle:
+            ends[bundle.path] = find_bundle_expiry(bundle.content, [file.content for file in own], now=time.time())
+        ends |= {file.path: find_first_expiry(file.content) for file in own}
+        return {path: end for path, end in ends.items() if end is not None}
 
     def _find_client(self, cached: _Cached[ClientContext], *, alpn: Sequence[str]) -> ClientContext:
         pair = None if self.settings.is_empty else self._client_pair.get()

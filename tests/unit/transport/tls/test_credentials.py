@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import ssl
+import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -133,3 +134,27 @@ def test_what_we_made_ourselves_is_not_verified(settings: TlsSettings) -> None:
     assert Credentials(settings, LOG).client_context().verify_mode == ssl.CERT_REQUIRED
     own = Credentials(replace(settings, is_self_signed=True), LOG).client_context()
     assert own.verify_mode == ssl.CERT_NONE
+
+
+@pytest.mark.parametrize(
+    ("signer", "bundle", "days"),
+    [
+        ("new", ["old", "new", "later"], 20),
+        ("new", ["renewed", "new"], 20),
+        ("old", ["old", "new"], -0.5),
+        ("later", ["old", "below-old", "later"], -0.5),
+        ("new", ["old"], -0.5),
+    ],
+)
+def test_an_expired_ca_counts_only_if_it_is_needed(tmp_path: Path, signer: str, bundle: list[str], days: float) -> None:
+    (tmp_path / "before").mkdir()
+    made = {name: Authority(tmp_path, name, days=end) for name, end in (("old", -0.5), ("new", 20), ("later", 90))}
+    made["renewed"] = Authority(tmp_path / "before", "new", days=-0.5)
+    made["below-old"] = Authority(tmp_path, "below-old", parent=made["old"])
+    pair, path = made[signer].issue("server"), tmp_path / "bundle.pem"
+    path.write_bytes(b"".join(made[name].cert.read_bytes() for name in bundle))
+    settings = TlsSettings(cert_file=str(pair.cert), key_file=str(pair.key), trusted_ca_file=str(path))
+
+    expiry = Credentials(settings, LOG).find_expiries()[str(path)]
+
+    assert (expiry - time.time()) / 86400 == pytest.approx(days, abs=0.1)
