@@ -10,6 +10,7 @@ import os
 import sys
 
 from etcdkit.base.log import Duration, log_info
+from etcdkit.base.passwords import hide_url_password
 from etcdkit.base.version import GIT_SHA
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
@@ -79,8 +80,8 @@ def _cluster_settings(config: Config) -> dict[str, object]:
         "auto-compaction-mode": config.auto_compaction_mode,
         "auto-compaction-retention": Duration(retention),
         "auto-compaction-interval": Duration(retention),
-        "discovery-url": config.discovery,
-        "discovery-proxy": config.discovery_proxy,
+        "discovery-url": hide_url_password(config.discovery),
+        "discovery-proxy": hide_url_password(config.discovery_proxy),
         "downgrade-check-interval": Duration(config.downgrade_check_time_seconds),
     }
 

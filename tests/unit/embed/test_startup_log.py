@@ -15,3 +15,12 @@ def test_settings_are_logged_under_etcds_names() -> None:
     assert entry["msg"] == "starting an etcd server"
     assert (entry["election-timeout"], entry["auto-compaction-retention"]) == ("1s", "1h30m0s")
     assert (entry["member-dir"], entry["quota-size-bytes"]) == ("default.etcd/member", 2147483648)
+
+
+def test_urls_of_discovery_are_logged_without_passwords() -> None:
+    lines = Lines()
+    config = Config(discovery="http://u:s3cret@h/t", discovery_proxy="p:s3cret@h:1")
+    log_starting(logger_with(lines), config, member_initialized=False)
+    entry = lines.lines[0]
+
+    assert (entry["discovery-url"], entry["discovery-proxy"]) == ("http://u:(hidden)@h/t", "p:(hidden)@h:1")

@@ -12,12 +12,13 @@ import sys
 import threading
 
 from etcdkit.api.ops.source import OpsSource
+from etcdkit.base.passwords import hide_passwords
 
 
 def debug_vars_body(source: OpsSource) -> str:
     usage = resource.getrusage(resource.RUSAGE_SELF)
     variables: dict[str, object] = {
-        "cmdline": list(sys.orig_argv),
+        "cmdline": hide_passwords(sys.orig_argv),
         "file_descriptor_limit": resource.getrlimit(resource.RLIMIT_NOFILE)[0],
         "process": {
             "max_resident_kilobytes": usage.ru_maxrss,

@@ -25,6 +25,7 @@ from starlette.routing import BaseRoute, Route
 from etcdkit.api.ops.profile_file import ProfileFile, StackFrame
 from etcdkit.api.ops.responses import error_response, text_response
 from etcdkit.api.ops.sampler import Sampler, Stack, stack_of
+from etcdkit.base.passwords import hide_passwords
 
 PREFIX: Final = "/debug/pprof"
 # Go's default, also if the parameter is invalid.
@@ -117,7 +118,7 @@ async def _index(request: Request) -> Response:
 
 
 async def _cmdline(request: Request) -> Response:
-    return text_response("\0".join(sys.argv))
+    return text_response("\0".join(hide_passwords(sys.argv)))
 
 
 async def _unknown(request: Request) -> Response:

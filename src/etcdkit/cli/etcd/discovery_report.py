@@ -8,13 +8,14 @@ from __future__ import annotations
 import logging
 
 from etcdkit.base.log import log_warn
+from etcdkit.base.passwords import hide_url_password
 from etcdkit.embed.discovery.attempts import DUPLICATE_ID, DUPLICATE_NAME, FULL
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import DiscoveryFailed
 
 
 def log_discovery_failed(log: logging.Logger, config: Config, error: DiscoveryFailed) -> None:
-    token = {"discovery-token": error.token}
+    token = {"discovery-token": hide_url_password(error.token)}
     if error.reason != FULL:
         log_warn(log, "failed to start etcd", error=error)
     if error.reason == DUPLICATE_ID:

@@ -19,6 +19,7 @@ from typing import Final
 
 from etcdkit.base.duration import format_duration
 from etcdkit.base.log import build_logger, close_logger, log_fatal, log_info, log_warn
+from etcdkit.base.passwords import hide_passwords
 from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
 from etcdkit.embed.settings.config import Config
@@ -28,7 +29,7 @@ from etcdkit.embed.settings.initial_cluster import check_before_resolving
 from etcdkit.embed.settings.precedence import config_of_file, config_of_flags, with_default_cluster
 from etcdkit.embed.settings.unsupported import refuse_unsupported
 from etcdkit.embed.settings.validate import check_config, check_start
-from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables, hide_passwords
+from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables
 
 EXIT_OK: Final = 0
 EXIT_REFUSED: Final = 1

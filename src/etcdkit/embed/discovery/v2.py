@@ -20,10 +20,11 @@ from urllib.parse import quote, urlencode, urljoin, urlsplit
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.passwords import hide_url_password
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, SIZE_MAX, Backoff, Refused
 from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
 from etcdkit.embed.settings.urls import UrlError, parse_url
-from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch
+from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch, split_url
 
 # Upstream's client.DefaultRequestTimeout.
 REQUEST_SECONDS_MAX: Final = 5.0
@@ -66,7 +67,8 @@ class V2Discovery:
         self, url: str, proxy: str, member_id: int | None, log: logging.Logger, *, backoff_unit_seconds: float = 1.0
     ) -> None:
         parts = urlsplit(url)
-        self._base = f"{parts.scheme}://{parts.netloc}"
+        # No request has the URL's user and password, and the log must not.
+        self._base = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
         self._directory = parts.path.rstrip("/")
         self._proxy = read_proxy(proxy)
         self._proxy_headers = proxy_authorization(urlsplit(self._proxy))
@@ -78,7 +80,7 @@ class V2Discovery:
     async def join(self, registration: str) -> tuple[list[str], int]:
         """Register, wait for the others, return all registrations and the cluster's size. Raise Refused."""
         if self._proxy:
-            log_info(self._log, "running proxy with discovery", proxy_url=self._proxy)
+            log_info(self._log, "running proxy with discovery", proxy_url=hide_url_password(self._proxy))
         try:
             # First check whether the cluster is already complete: then do not register.
             await self._look()
@@ -209,14 +211,28 @@ def read_proxy(text: str) -> str:
     """Return the URL of the proxy in --discovery-proxy, or an empty text. Raise Refused."""
     if not text:
         return ""
+    shown = hide_url_password(text)
+    try:
+        url = _with_scheme(text)
+        if shown != text:
+            split_url(url)  # now, or each request would log it
+    except (UrlError, HttpFailed) as error:
+        # The parsers' errors quote the text, or a part of it.
+        reason = error if shown == text else "check host and port, and write special characters of the password as %XX"
+        raise Refused(f"invalid proxy address {json.dumps(shown, ensure_ascii=False)}: {reason}") from None
+    return url
+
+
+def _with_scheme(text: str) -> str:
+    """Raise UrlError."""
     with_scheme = f"http://{text}"
     try:
         return text if parse_url(text).scheme.startswith("http") else with_scheme
-    except UrlError as error:
+    except UrlError:
         with suppress(UrlError):
             parse_url(with_scheme)
             return with_scheme
-        raise Refused(f"invalid proxy address {json.dumps(text, ensure_ascii=False)}: {error}") from None
+        raise
 
 
 def _judge(answer: HttpAnswer) -> HttpAnswer:

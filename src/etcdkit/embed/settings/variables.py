@@ -9,12 +9,12 @@ Upstream: pkg/flags.SetFlagsFromEnv.
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Mapping
 from typing import Final
 
 from etcdkit.base.go_text import quote_text
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.passwords import hide_password
 from etcdkit.embed.settings.errors import ConfigError, ShadowedVariable
 from etcdkit.embed.settings.flag_table import BY_NAME
 from etcdkit.embed.settings.flags import ParsedServerFlags, choices_text
@@ -23,7 +23,6 @@ PREFIX: Final = "ETCD_"
 CONFIG_FILE_VARIABLE: Final = "ETCD_CONFIG_FILE"
 # As a flag it would print the version and exit; container images set this variable to describe their content.
 VERSION_VARIABLE: Final = "ETCD_VERSION"
-HIDDEN: Final = "(hidden)"
 
 
 def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log: logging.Logger) -> None:
@@ -46,7 +45,7 @@ def add_variables(parsed: ParsedServerFlags, environment: Mapping[str, str], log
         except ValueError as error:
             fault = ConfigError(f"invalid value {quote_text(text)} for {flag.variable}: {error}", choices_text(flag))
             continue
-        shown = _hide_password(flag.variable, text)
+        shown = hide_password(flag.variable, text)
         log_info(log, "recognized and used environment variable", variable_name=flag.variable, variable_value=shown)
     _check_others(variables, given=given, used=used, log=log)
     if fault:
@@ -61,26 +60,5 @@ def _check_others(
         if variable in given:
             raise ShadowedVariable(variable, [f"--{flag}" for name, flag in given.items() if name in variables])
         if variable.startswith(PREFIX) and variable not in used:
-            shown = _hide_password(variable, value)
+            shown = hide_password(variable, value)
             log_warn(log, "unrecognized environment variable", environment_variable=f"{variable}={shown}")
-
-
-def hide_passwords(arguments: Sequence[str]) -> list[str]:
-    """Return a command line for the log. A flag's value follows its `=`, or is the next argument."""
-    shown = []
-    for previous, argument in pairwise(["", *arguments]):
-        flag, equals, value = argument.partition("=")
-        if flag.startswith("-") and equals:
-            argument = f"{flag}={_hide_password(flag, value)}"
-        is_value = previous.startswith("-") and "=" not in previous
-        shown.append(_hide_password(previous, argument) if is_value else argument)
-    return shown
-
-
-def _hide_password(name: str, value: str) -> str:
-    """Return the value of a flag or variable. ETCD_AUTO_JOIN_PASSWORD does not exist, but is easy to guess."""
-    if name.endswith(("_PASSWORD", "-password")) and value:
-        return HIDDEN
-    if name.endswith(("_USER", "-user")) and ":" in value:
-        return f"{value.partition(':')[0]}:{HIDDEN}"
-    return value

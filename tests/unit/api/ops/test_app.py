@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import sys
 
 import pytest
 
@@ -184,6 +185,12 @@ def test_debug_vars() -> None:
     assert reply.headers["content-type"] == "application/json; charset=utf-8"
     assert found["raft.status"] == {"term": 2}
     assert found["file_descriptor_limit"] > 0 and found["cmdline"]
+
+
+def test_debug_vars_need_no_user_and_so_have_no_password(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "orig_argv", ["etcd", "--discovery-password", "s3cret"])
+
+    assert json.loads(get(FakeMember(), "/debug/vars").body)["cmdline"] == ["etcd", "--discovery-password", "(hidden)"]
 
 
 def test_metrics_listeners_serve_metrics_and_health_only() -> None:

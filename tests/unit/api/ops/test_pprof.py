@@ -31,7 +31,8 @@ def start(folder: Path, *flags: str) -> RunningEtcd:
 def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[RunningEtcd, int]]:
     port = free_port()
     folder = tmp_path_factory.mktemp("pprof")
-    with start(folder, "--enable-pprof", f"--listen-metrics-urls=http://127.0.0.1:{port}") as running:
+    flags = ("--enable-pprof", f"--listen-metrics-urls=http://127.0.0.1:{port}", "--discovery-password=s3cret")
+    with start(folder, *flags) as running:
         yield running, port
 
 
@@ -56,6 +57,7 @@ def test_the_index_and_what_it_names(member: tuple[RunningEtcd, int]) -> None:
 def test_the_command_line(member: tuple[RunningEtcd, int]) -> None:
     arguments = get(f"{member[0].client_url}/debug/pprof/cmdline")[2].split(b"\0")
     assert b"--enable-pprof" in arguments and f"--data-dir={member[0].data_dir}".encode() in arguments
+    assert b"--discovery-password=(hidden)" in arguments
 
 
 def test_threads_and_tasks(member: tuple[RunningEtcd, int]) -> None:

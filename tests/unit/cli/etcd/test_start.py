@@ -57,6 +57,9 @@ def test_the_printed_version_follows_behave_as(capfd, arguments, variables, vers
         (["-discovery-user", "root:s3cret=x"], ["-discovery-user", "root:(hidden)"]),
         (["--discovery-password=s3cret=x"], ["--discovery-password=(hidden)"]),
         (["--discovery-password", "-s3cret=x"], ["--discovery-password", "(hidden)"]),
+        (["--discovery=http://u:s3cret@h:1/t"], ["--discovery=http://u:(hidden)@h:1/t"]),
+        (["--discovery-proxy", "u:s3cret/@x@h:1"], ["--discovery-proxy", "u:(hidden)@h:1"]),
+        (["--discovery-proxy", "http://u@h:1"], ["--discovery-proxy", "http://u@h:1"]),
         (["--name=a-password", "--discovery-user=root"], ["--name=a-password", "--discovery-user=root"]),
     ],
 )
@@ -65,3 +68,10 @@ def test_the_logged_command_line_has_no_password(capfd, given, shown):
 
     assert json.loads(log.splitlines()[0])["args"] == ["etcd", *shown, "--heartbeat-interval=0"]
     assert "s3cret" not in log
+
+
+@pytest.mark.parametrize("variable", ["ETCD_DISCOVERY", "ETCD_DISCOVERY_PROXY"])
+def test_a_url_in_a_variable_is_logged_without_its_password(capfd, variable):
+    _, log = refusal(capfd, ["--heartbeat-interval=0"], {variable: "http://u:s3cret@h:1"})
+
+    assert "http://u:(hidden)@h:1" in log and "s3cret" not in log

@@ -11,6 +11,7 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, Refused
 from etcdkit.embed.discovery.v2 import V2Discovery, read_proxy
+from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.web import Page, Web, serving
 
 OWN = "a"  # the id 10
@@ -162,3 +163,22 @@ def test_refusals(name: str) -> None:
     with pytest.raises(Refused) as caught:
         join(keys)
     assert str(caught.value) == text
+
+
+@pytest.mark.parametrize("text", ["http://p:s3cret@h:0", "p:s3cret/@h:1", "p:s3cret@h:1\n"])
+def test_the_refusal_of_a_proxy_has_no_password(text: str) -> None:
+    with pytest.raises(Refused, match=r"invalid proxy address .*p:\(hidden\)@h") as refused:
+        read_proxy(text)
+    assert "s3cret" not in str(refused.value)
+
+
+def test_the_log_has_no_password_of_a_url() -> None:
+    lines = Lines()
+
+    async def run() -> None:
+        async with serving(Keys("1", faults=[fault(300, 500)]).answer) as web:
+            url, proxy = "http://u:s3cret@discovery.invalid/v2/keys/t", web.url.replace("//", "//p:s3cret@")
+            await V2Discovery(url, proxy, 10, logger_with(lines), backoff_unit_seconds=1e-6).join("m=x")
+
+    asyncio.run(run())
+    assert "p:(hidden)@" in str(lines.lines) and "s3cret" not in str(lines.lines)
