@@ -55,3 +55,8 @@ def test_a_planted_bug_is_found(name, monkeypatch):
     assert seed is not None
     monkeypatch.undo()
     assert run_seed(seed).fault == ""
+
+
+@pytest.mark.parametrize("seed", [4449, 4949], ids=["a name is published late", "only an empty learner keeps its disk"])
+def test_a_right_run_is_not_reported_as_a_fault(seed):
+    assert run_seed(seed).fault == ""

@@ -8,7 +8,7 @@ Checks, in addition to those of every run
   * A member id gets only one disk, unless all machines were without data in between. A second cluster breaks this rule,
     and so does a wiped member that votes under its old id.
   * A machine asks only for the removal of an id of its own that has lost its disk.
-  * After the faults, all machines become voters, unless a quorum has lost its disks.
+  * After the faults, all machines become voters and publish their names, unless a quorum has lost its disks.
 """
 
 from __future__ import annotations
@@ -196,9 +196,20 @@ class AutoJoinCluster(SimulatedCluster):
         return True
 
     def is_beyond_repair(self) -> bool:
-        return self.leader() is None and not self.has_quorum_of_disks()
+        return self.leader() is None and (not self.has_quorum_of_disks() or self._has_only_empty_learners())
+
+    def _has_only_empty_learners(self) -> bool:
+        """Return whether all remaining disks are of learners that got no log, and so know no configuration."""
+        empty = {member for member, process in self.processes.items() if not process.server.raft.conf_state.voters}
+        return bool(empty) and empty == self.disks.keys()
 
     def is_complete(self) -> bool:
+        """Return whether all machines are voters, and have published their names.
+
+        Until then members may show different names: as in etcd 3.5, a snapshot has a founder's name only afterwards.
+        """
         leader = self.leader()
+        if leader is None or not all(member.client_urls for member in leader.server.membership.get_members()):
+            return False
         wanted = {machine.address for machine in self.machines.values() if machine.number != TWIN}
-        return leader is not None and set(leader.server.raft.conf_state.voters) == wanted == self.processes.keys()
+        return set(leader.server.raft.conf_state.voters) == wanted == self.processes.keys()
