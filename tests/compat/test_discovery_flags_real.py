@@ -118,7 +118,8 @@ def test_a_member_founds_its_cluster_through_a_proxy(service: Service, tmp_path:
             finally:
                 process.terminate()
                 await asyncio.to_thread(process.wait, PATIENCE_SECONDS)
-            assert [entry["proxy-url"] for entry in said(log, "running proxy with discovery")] == [proxy.url]
+            shown = proxy.url.replace("p%20w", "(hidden)") if whose == "ours" else proxy.url  # Go logs the password
+            assert [entry["proxy-url"] for entry in said(log, "running proxy with discovery")] == [shown]
             assert set(proxy.asked) == {f"CONNECT 127.0.0.1:{service.etcd.port} HTTP/1.1"}
 
     asyncio.run(scenario())
