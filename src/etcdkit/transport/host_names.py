@@ -12,12 +12,14 @@ import socket
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
+from dataclasses import dataclass
+from typing import Any, TypeVar
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
+ResultT = TypeVar("ResultT")
 
 # By loop as well: a forked process has none of its parent's threads.
-_running: dict[tuple[asyncio.AbstractEventLoop, str], Future[list[str]]] = {}
+_running: dict[tuple[asyncio.AbstractEventLoop, Callable[[], object]], Future[Any]] = {}
 
 
 async def connect_tcp(
@@ -26,8 +28,11 @@ async def connect_tcp(
     """Connect to the first address of `host` that accepts. Raise OSError; ValueError for a name such as a..b."""
     loop = asyncio.get_running_loop()
     is_numeric = ":" in host or host.replace(".", "").isdecimal()
+    addresses = [host] if is_numeric else await look_up(loop, _FindAddresses(host))
+    if local_address is not None:  # the error of an address of the other family says nothing about the peer
+        addresses = sorted(addresses, key=lambda address: (":" in address) != (":" in local_address[0]))
     errors: list[OSError] = []
-    for address in [host] if is_numeric else await asyncio.wrap_future(_look_up(loop, host)):
+    for address in addresses:
         try:
             return (await loop.create_connection(factory, address, port, local_addr=local_address))[1]
         except OSError as error:
@@ -35,28 +40,39 @@ async def connect_tcp(
     raise errors[0]
 
 
-def _look_up(loop: asyncio.AbstractEventLoop, host: str) -> Future[list[str]]:
-    key = loop, host
+@dataclass(frozen=True, slots=True)
+class _FindAddresses:
+    host: str
+
+    def __call__(self) -> list[str]:
+        places = [each[4] for each in socket.getaddrinfo(self.host, None, type=socket.SOCK_STREAM)]
+        # A link-local address needs its interface, and uvloop keeps that only if it looks the name up itself.
+        return list(dict.fromkeys(self.host if any(place[3:]) else str(place[0]) for place in places))
+
+
+def look_up(loop: asyncio.AbstractEventLoop, job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
+    """Run `job` on a thread, or wait for an equal job that is running."""
+    key = loop, job
     if (shared := _running.get(key)) is not None:
-        return shared
-    result: Future[list[str]] = Future()
+        return asyncio.wrap_future(shared, loop=loop)
+    result: Future[ResultT] = Future()
     result.set_running_or_notify_cancel()  # so a caller that gives up does not cancel it for the others
 
     def run() -> None:
         try:
             try:
-                found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+                found = job()
             finally:
                 del _running[key]
         except Exception as error:
             result.set_exception(error)
         else:
-            result.set_result(list(dict.fromkeys(str(each[4][0]) for each in found)))
+            result.set_result(found)
 
     _running[key] = result
     try:
         threading.Thread(target=run, name="name look-up", daemon=True).start()
     except RuntimeError as error:
         del _running[key]
-        raise OSError(f"lookup {host}: {error}") from None
-    return result
+        result.set_exception(OSError(f"lookup: {error}"))
+    return asyncio.wrap_future(result, loop=loop)

@@ -9,6 +9,7 @@ import threading
 import pytest
 
 from etcdkit.base.log import silent_logger
+from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.fetch import connect
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.patience import PATIENCE_SECONDS
@@ -63,6 +64,33 @@ def test_each_connection_asks_again_and_tries_all_addresses(monkeypatch, port):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers.pop(0))
     asyncio.run(run())
     assert not answers
+
+
+def test_the_error_is_about_an_address_that_the_local_one_can_reach(monkeypatch, port):
+    async def run():
+        with pytest.raises(ConnectionRefusedError):
+            await connect_tcp(Closing, "both.test", port, ("127.0.0.1", 0))
+
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: places("::1", "127.0.0.2"))
+    asyncio.run(run())
+
+
+def test_a_link_local_address_keeps_its_interface(monkeypatch):
+    place, dialled = ("fe80::1", 2380, 0, 7), []
+
+    async def refuse(_, address):
+        dialled.append(address)
+        raise ConnectionRefusedError
+
+    async def run():
+        monkeypatch.setattr(asyncio.get_running_loop(), "sock_connect", refuse)
+        with pytest.raises(ConnectionRefusedError):
+            await connect_tcp(Closing, "near.test", 2380, None)
+
+    # The socket is never connected. It is of IPv4 because not every machine has IPv6.
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [(socket.AF_INET, socket.SOCK_STREAM, 6, "", place)])
+    asyncio.run(run())
+    assert dialled == [place]
 
 
 class Closing(asyncio.Protocol):

@@ -11,10 +11,10 @@ DNS lookups run on a thread, because they may take seconds. Upstream: checkCertS
 
 from __future__ import annotations
 
-import functools
 import json
 import socket
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from etcdkit.transport.tls.connection import TlsRefused
@@ -32,8 +32,19 @@ def check_address(certificate: Mapping[str, Any], address: str) -> Callable[[], 
             shown = ", ".join(names.addresses)
             raise TlsRefused(f"x509: certificate is valid for {shown}, not {address}")
     if names.dns:
-        return functools.partial(check_in_dns, names.dns, address)
+        return _CheckInDns(names.dns, address)
     return None
+
+
+@dataclass(frozen=True, slots=True)
+class _CheckInDns:
+    """Equal for all connections of one peer, so that they share one thread: see `host_names.look_up`."""
+
+    dns_names: tuple[str, ...]
+    address: str
+
+    def __call__(self) -> None:
+        check_in_dns(self.dns_names, self.address)
 
 
 def check_in_dns(dns_names: Sequence[str], address: str) -> None:

@@ -25,6 +25,7 @@ import ssl
 from collections.abc import Callable
 from typing import Any, Final, Protocol
 
+from etcdkit.transport.host_names import look_up
 from etcdkit.transport.tls.names import common_name
 from etcdkit.transport.tls.reasons import handshake_reason
 
@@ -175,7 +176,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
                 self._open()
             else:
                 self._raw.pause_reading()
-                self._loop.run_in_executor(None, later).add_done_callback(self._on_checked)
+                look_up(self._loop, later).add_done_callback(self._on_checked)
 
     def _on_checked(self, checked: asyncio.Future[None]) -> None:
         """The blocking check has finished."""

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import socket
+import threading
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,11 +12,11 @@ import pytest
 import uvloop
 
 from etcdkit.base.log import close_logger
-from etcdkit.transport.tls import TlsSettings
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from tests.certificates import Authority
 from tests.log_output import logger_to
 from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import Echo, Lines, Silent, secure, settings_of
+from tests.unit.transport.tls.secure import LOG, Echo, Lines, Silent, secure, settings_of
 
 
 async def is_let_in(server: TlsSettings, client: TlsSettings, *, checks_addresses: bool = False) -> bool:
@@ -135,3 +137,34 @@ def test_a_handshake_leaves_nothing_for_the_collector(tmp_path: Path) -> None:
             assert all(connection is not value for value in vars(connection._party).values())
 
     uvloop.run(scenario())
+
+
+def test_a_peer_whose_name_hangs_holds_up_no_other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog) -> None:
+    authority = Authority(tmp_path, "ca")
+    slow, well = (side(authority, name, hosts=(name,)) for name in ("hangs.test", "well.test"))
+    over, threads = threading.Event(), []
+
+    def look_up(host, *_, **__):
+        threads.append(threading.current_thread())
+        over.wait(PATIENCE_SECONDS)
+        raise socket.gaierror(socket.EAI_AGAIN, "no answer")
+
+    async def scenario() -> None:
+        async with secure(side(authority, "server"), client=slow, checks_addresses=True, places=64) as made:
+            # More than the loop has threads on any machine.
+            apps = [await made.client.connect("127.0.0.1", made.port, Silent) for _ in range(33)]
+            other = TlsClient(Credentials(well, LOG), loop=asyncio.get_running_loop())
+            apps.append(await other.connect("127.0.0.1", made.port, Silent))
+            apps[-1].transport.write(b"x")
+            await apps[-1].wait_received(1)
+            for app in apps:
+                app.transport.abort()
+
+    monkeypatch.setattr(socket, "gethostbyaddr", lambda address: ("well.test", [], [address]))
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+    uvloop.run(scenario())
+    over.set()
+    for thread in threads:
+        thread.join(PATIENCE_SECONDS if thread.daemon else 0)
+    assert [thread.daemon for thread in threads] == [True]
+    assert not caplog.records  # the look-up has ended after the loop
