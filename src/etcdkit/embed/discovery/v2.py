@@ -16,7 +16,7 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
-from urllib.parse import quote, urlencode, urljoin, urlsplit
+from urllib.parse import SplitResult, quote, urlencode, urljoin, urlsplit
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
@@ -33,6 +33,7 @@ ANSWER_BYTES_MAX: Final = 4 * 1024 * 1024
 REDIRECTIONS_MAX: Final = 10
 NODE_EXISTS: Final = 105
 EVENT_INDEX_CLEARED: Final = 401
+_URL_ADVICE: Final = "check scheme, host and port, and write special characters of the password as %XX"
 
 
 class Unavailable(Exception):
@@ -66,7 +67,7 @@ class V2Discovery:
     def __init__(
         self, url: str, proxy: str, member_id: int | None, log: logging.Logger, *, backoff_unit_seconds: float = 1.0
     ) -> None:
-        parts = urlsplit(url)
+        parts = _read_url(url)
         # No request has the URL's user and password, and the log must not.
         self._base = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
         self._directory = parts.path.rstrip("/")
@@ -207,6 +208,17 @@ class V2Discovery:
         raise Unavailable("too many redirects")
 
 
+def _read_url(text: str) -> SplitResult:
+    """Return the parts of --discovery. Raise Refused."""
+    shown = hide_url_password(text)
+    try:
+        # An invalid URL may have its password in the port or the path, which each request would log.
+        return urlsplit(text) if shown == text else split_url(text)
+    except (ValueError, HttpFailed) as error:
+        reason = error if shown == text else _URL_ADVICE
+        raise Refused(f"invalid discovery URL {json.dumps(shown, ensure_ascii=False)}: {reason}") from None
+
+
 def read_proxy(text: str) -> str:
     """Return the URL of the proxy in --discovery-proxy, or an empty text. Raise Refused."""
     if not text:
@@ -218,7 +230,7 @@ def read_proxy(text: str) -> str:
             split_url(url)  # now, or each request would log it
     except (UrlError, HttpFailed) as error:
         # The parsers' errors quote the text, or a part of it.
-        reason = error if shown == text else "check host and port, and write special characters of the password as %XX"
+        reason = error if shown == text else _URL_ADVICE
         raise Refused(f"invalid proxy address {json.dumps(shown, ensure_ascii=False)}: {reason}") from None
     return url
 

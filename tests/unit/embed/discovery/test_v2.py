@@ -182,3 +182,15 @@ def test_the_log_has_no_password_of_a_url() -> None:
 
     asyncio.run(run())
     assert "p:(hidden)@" in str(lines.lines) and "s3cret" not in str(lines.lines)
+
+
+@pytest.mark.parametrize("start", ["http://u:s3cret/", "http://u:s3cret#", "http://u:[s3cret]", "u:s3cret"])
+def test_the_refusal_of_a_url_has_no_password(start: str) -> None:
+    with pytest.raises(Refused, match=r"invalid discovery URL .*u:\(hidden\)@h/t") as refused:
+        V2Discovery(f"{start}@h/t", "", 10, silent_logger())
+    assert "s3cret" not in str(refused.value)
+
+
+def test_a_url_that_cannot_be_read_is_refused() -> None:
+    with pytest.raises(Refused, match=r'invalid discovery URL "http://\[::1/t": Invalid IPv6 URL'):
+        V2Discovery("http://[::1/t", "", 10, silent_logger())
