@@ -44,14 +44,17 @@ class Pair:
 
 
 class Authority:
-    def __init__(self, folder: Path, name: str, *, parent: Authority | None = None, days: float = 30) -> None:
+    def __init__(
+        self, folder: Path, name: str, *, parent: Authority | None = None, days: float = 30, key_id: bytes = b""
+    ) -> None:
         """With `parent` it is an intermediate CA, which the certificates that it issues have in their files."""
         self._folder = folder
         self.serial = next(_serials)
         self._name = _name(name)
+        self._key_id = key_id
         self._key = ec.generate_private_key(ec.SECP256R1())
         now = datetime.datetime.now(datetime.UTC)
-        certificate = (
+        builder = (
             x509.CertificateBuilder()
             .subject_name(self._name)
             .issuer_name((parent or self)._name)
@@ -60,8 +63,10 @@ class Authority:
             .not_valid_before(now - _DAY)
             .not_valid_after(now + days * _DAY)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-            .sign((parent or self)._key, hashes.SHA256())
         )
+        if key_id:
+            builder = builder.add_extension(x509.SubjectKeyIdentifier(key_id), critical=False)
+        certificate = builder.sign((parent or self)._key, hashes.SHA256())
         self.cert = folder / f"{name}.crt"
         self.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
         self._chain: bytes = self.cert.read_bytes() + parent._chain if parent else b""
@@ -90,6 +95,8 @@ class Authority:
         if hosts:
             names = x509.SubjectAlternativeName([_general_name(host) for host in hosts])
             builder = builder.add_extension(names, critical=False)
+        if self._key_id:
+            builder = builder.add_extension(x509.AuthorityKeyIdentifier(self._key_id, None, None), critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
         pair = Pair(self._folder / f"{name}.crt", self._folder / f"{name}.key", serial)
         pair.cert.write_bytes(certificate.public_bytes(serialization.Encoding.PEM) + self._chain)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import lru_cache
 from math import inf
@@ -22,12 +23,23 @@ _UTC_TIME_TAG: Final = 0x17
 _LONG_LENGTH: Final = 0x80
 # After the optional version: serial number, signature algorithm, issuer, validity, subject.
 _ISSUER_POSITION: Final = 2
+_EXTENSIONS_TAG: Final = 0xA3
+_KEY_ID_TAG: Final = 0x80
+_SUBJECT_KEY_ID: Final = b"\x55\x1d\x0e"  # 2.5.29.14
+_AUTHORITY_KEY_ID: Final = b"\x55\x1d\x23"  # 2.5.29.35
 
 
 class _Certificate(NamedTuple):
     issuer: bytes
     expiry: int
     subject: bytes
+    key_id: bytes
+    issuer_key_id: bytes
+
+    def may_have_signed(self, other: _Certificate) -> bool:
+        """A new CA often has the name of the old one. Then only the key ids, which are optional, tell them apart."""
+        has_other_key = self.key_id and other.issuer_key_id and self.key_id != other.issuer_key_id
+        return self.subject == other.issuer and not has_other_key
 
 
 def find_expiry(der: bytes) -> int | None:
@@ -45,15 +57,19 @@ def find_bundle_expiry(bundle: bytes, own: Sequence[bytes], *, now: float) -> in
     """Return the earliest end of the CAs in a PEM file, without expired ones that nothing is known to need.
 
     An expired CA is needed if it has signed a certificate in the PEM files `own` or a valid CA of the bundle, and no
-    valid CA has its name. If all have expired, the last one counts.
+    valid CA can take its place. If all have expired, the last one counts.
     """
     authorities = _read_all(bundle)
     valid = [each for each in authorities if each.expiry > now]
     if not valid:
         return max((each.expiry for each in authorities), default=None)
     signed = [*valid, *(each for pem in own for each in _read_all(pem))]
-    needed = {each.issuer for each in signed} - {each.subject for each in valid}
-    return min(each.expiry for each in authorities if each.expiry > now or each.subject in needed)
+
+    def is_needed(expired: _Certificate) -> bool:
+        below = filter(expired.may_have_signed, signed)
+        return any(not any(ca.may_have_signed(each) for ca in valid) for each in below)
+
+    return min(each.expiry for each in authorities if each.expiry > now or is_needed(each))
 
 
 @lru_cache(maxsize=8)  # each scrape of the metrics asks for the same few files
@@ -75,7 +91,21 @@ def _read(der: bytes) -> _Certificate | None:
         expiry = datetime.strptime(text.decode(), "%Y%m%d%H%M%SZ").replace(tzinfo=UTC)
     except (IndexError, ValueError):
         return None
-    return _Certificate(issuer, int(expiry.timestamp()), subject)
+    return _Certificate(issuer, int(expiry.timestamp()), subject, *_read_key_ids(dict(fields)))
+
+
+def _read_key_ids(fields: dict[int, bytes]) -> tuple[bytes, bytes]:
+    """Return the ids of a certificate's own key and of its issuer's; empty ones if it has none."""
+    own = issuer = b""
+    with suppress(IndexError):
+        for _, extension in _split(_split(fields.get(_EXTENSIONS_TAG, b""))[0][1]):
+            parts = _split(extension)
+            name, value = parts[0][1], parts[-1][1]
+            if name == _SUBJECT_KEY_ID:
+                own = _split(value)[0][1]
+            elif name == _AUTHORITY_KEY_ID:
+                issuer = dict(_split(_split(value)[0][1])).get(_KEY_ID_TAG, b"")
+    return own, issuer
 
 
 def format_expiry(seconds: float) -> str:

@@ -158,3 +158,18 @@ def test_an_expired_ca_counts_only_if_it_is_needed(tmp_path: Path, signer: str, 
     expiry = Credentials(settings, LOG).find_expiries()[str(path)]
 
     assert (expiry - time.time()) / 86400 == pytest.approx(days, abs=0.1)
+
+
+@pytest.mark.parametrize(("signer", "days"), [("old", -0.5), ("new", 20)])
+def test_two_cas_of_one_name_are_told_apart_by_their_keys(tmp_path: Path, signer: str, days: float) -> None:
+    made = {}
+    for name, end in (("old", -0.5), ("new", 20)):
+        (tmp_path / name).mkdir()
+        made[name] = Authority(tmp_path / name, "ca", days=end, key_id=name.encode())
+    pair, path = made[signer].issue("server"), tmp_path / "bundle.pem"
+    path.write_bytes(b"".join(each.cert.read_bytes() for each in made.values()))
+    settings = TlsSettings(cert_file=str(pair.cert), key_file=str(pair.key), trusted_ca_file=str(path))
+
+    expiry = Credentials(settings, LOG).find_expiries()[str(path)]
+
+    assert (expiry - time.time()) / 86400 == pytest.approx(days, abs=0.1)
