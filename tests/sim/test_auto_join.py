@@ -35,7 +35,7 @@ NO_URL_CHECKS = {"_check_own_urls": lambda self, survey: None, "_check_called": 
 
 # The replaced methods, the first seed to try, and the fault.
 BUGS = {
-    "a majority without data founds": ({"_collect_tickets": ask_only_a_majority}, 1219, "under an id that had data"),
+    "a majority without data founds": ({"_collect_tickets": ask_only_a_majority}, 1339, "under an id that had data"),
     "a wiped member takes its old id": ({"_find_founders": take_the_old_id}, 189, "under an id that had data"),
     "a member that answers is removed": (NO_URL_CHECKS, 319, "removes a member"),
     "the id of another is removed": ({"_find_old_self": remove_any_learner}, 299, "removes a member"),
