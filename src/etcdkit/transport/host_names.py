@@ -2,7 +2,7 @@
 
 A look-up cannot be cancelled, and the event loop has only a few threads for them. A missing peer is dialled several
 times a second, so its look-ups would queue up, and those of the other peers and the end of the process would wait
-behind them. So each name has at most one look-up at a time, on a thread of its own that nobody has to wait for.
+behind them. So each name has at most one look-up at a time, on a daemon thread of its own.
 """
 
 from __future__ import annotations
