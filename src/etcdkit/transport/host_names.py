@@ -15,6 +15,8 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from etcdkit.base.numeric_host import is_numeric_host
+
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 ResultT = TypeVar("ResultT")
 
@@ -27,8 +29,7 @@ async def connect_tcp(
 ) -> ProtocolT:
     """Connect to the first address of `host` that accepts. Raise OSError; ValueError for a name such as a..b."""
     loop = asyncio.get_running_loop()
-    is_numeric = ":" in host or host.replace(".", "").isdecimal()
-    addresses = [host] if is_numeric else await look_up(loop, _FindAddresses(host))
+    addresses = [host] if is_numeric_host(host) else await look_up(loop, _FindAddresses(host))
     if local_address is not None:  # the error of an address of the other family says nothing about the peer
         addresses = sorted(addresses, key=lambda address: (":" in address) != (":" in local_address[0]))
     errors: list[OSError] = []

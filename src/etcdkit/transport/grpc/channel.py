@@ -25,6 +25,7 @@ from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.numeric_host import is_numeric_host
 from etcdkit.transport.grpc import client_call
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
@@ -357,7 +358,7 @@ class Channel:
 
     async def _resolve(self) -> list[str]:
         host = self.address.host
-        if self.address.unix_path or ":" in host or host.replace(".", "").isdigit():
+        if self.address.unix_path or is_numeric_host(host):
             return [host]  # no name, which saves the thread of a look-up
         found = await asyncio.get_running_loop().getaddrinfo(host, self.address.port, type=socket.SOCK_STREAM)
         return list(dict.fromkeys(str(place[0]) for _, _, _, _, place in found))

@@ -10,6 +10,8 @@ from contextlib import suppress
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from etcdkit.base.numeric_host import is_numeric_host
+
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.client_call import Address
     from etcdkit.transport.grpc.race import Steps, Wait
@@ -37,8 +39,7 @@ def resolve(address: Address) -> Generator[Wait, None, list[tuple[int, Any]]]:
         found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
         return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
 
-    is_numeric = ":" in address.host or address.host.replace(".", "").isdecimal()
-    return look_up() if is_numeric else (yield from _in_thread(look_up))
+    return look_up() if is_numeric_host(address.host) else (yield from _in_thread(look_up))
 
 
 def _in_thread(work: Callable[[], Result]) -> Generator[Wait, None, Result]:
