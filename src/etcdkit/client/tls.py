@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import ssl
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 
 from etcdkit.base.pem import normalized_file
 
 
-def default_context(ca: str = "") -> ssl.SSLContext:
+def default_context(ca: str = "", *, verify: bool = True) -> ssl.SSLContext:
     """Return a context that trusts the authorities in the file `ca`, or those of the system. Raise OSError."""
     with _naming(ca), normalized_file(ca) if ca else nullcontext() as path:
         context = ssl.create_default_context(cafile=path)
@@ -18,19 +17,25 @@ def default_context(ca: str = "") -> ssl.SSLContext:
     # key identifiers would have to be in them. Before, an intermediate authority could not be the one that is trusted.
     context.verify_flags &= ~ssl.VerifyFlags.VERIFY_X509_STRICT
     context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
+    if not verify:
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     return context
 
 
-def load_certificate(context: ssl.SSLContext, cert: str, key: str) -> None:
-    """Load the client's certificate; without `key`, the key is in the same file. Raise OSError."""
+def load_certificate(context: ssl.SSLContext, cert: str, key: str, password: str | bytes | None = None) -> None:
+    """Load the client's certificate; without `key`, the key is in the same file. Raise OSError.
 
-    def refuse() -> bytes:
-        raise OSError(f"{key or cert} is protected by a password: give a copy without one (openssl pkey -in ...)")
-
-    # OpenSSL asks for a password. Without a terminal it would wait for the program's own input, and consume it.
-    has_terminal = sys.stdin is not None and not sys.stdin.closed and sys.stdin.isatty()
+    Without `password`, OpenSSL asks for that of an encrypted key: on the terminal, or else on standard input.
+    """
     with _naming(cert, key), normalized_file(cert) as cert_path, normalized_file(key or cert) as key_path:
-        context.load_cert_chain(cert_path, key_path, None if has_terminal else refuse)
+        try:
+            context.load_cert_chain(cert_path, key_path, password)
+        except OSError as error:
+            with open(key_path, "rb") as file:
+                if b"ENCRYPTED" not in file.read() or getattr(error, "reason", None) == "KEY_VALUES_MISMATCH":
+                    raise
+            raise OSError(f"{key or cert} is protected by a password, which is missing or wrong") from None
 
 
 @contextmanager

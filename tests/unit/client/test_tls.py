@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import io
 import ssl
+import subprocess
+import sys
 
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from etcdkit import Client
-from etcdkit.client.tls import default_context
+from etcdkit.client.tls import default_context, load_certificate
 from etcdkit.testing.certificates import Certificates
 
 
@@ -20,11 +20,29 @@ def test_every_version_of_python_accepts_what_go_accepts() -> None:
     assert context.check_hostname and context.verify_mode is ssl.CERT_REQUIRED
 
 
-def test_a_key_with_a_password_is_named_where_no_terminal_can_be_asked(tmp_path, monkeypatch):
+@pytest.fixture
+def locked(tmp_path):
+    """Files whose key has the password `secret`."""
     files = Certificates(tmp_path)
     key = serialization.load_pem_private_key(files.key.read_bytes(), None)
     protection = serialization.BestAvailableEncryption(b"secret")
     files.key.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection))
-    monkeypatch.setattr("sys.stdin", io.StringIO())
-    with pytest.raises(OSError, match=f"{files.key.name} is protected by a password"):
-        Client("unixs:none", cert=str(files.cert), key=str(files.key))
+    return files
+
+
+def test_the_password_of_a_key_is_given(locked):
+    load_certificate(default_context(str(locked.cert)), str(locked.cert), str(locked.key), "secret")
+
+    with pytest.raises(OSError, match=f"{locked.key.name} is protected by a password"):
+        load_certificate(default_context(str(locked.cert)), str(locked.cert), str(locked.key), "wrong")
+
+
+@pytest.mark.parametrize(("typed", "is_loaded"), [("secret\n", True), ("", False)])
+def test_the_password_of_a_key_is_read_from_standard_input(locked, typed, is_loaded):
+    program = "import sys, etcdkit; etcdkit.Client('unixs:none', ca=sys.argv[1], cert=sys.argv[1], key=sys.argv[2])"
+    command = [sys.executable, "-c", program, locked.cert, locked.key]
+
+    # A session of its own has no terminal.
+    done = subprocess.run(command, input=typed, capture_output=True, text=True, start_new_session=True, check=False)
+
+    assert (done.returncode == 0, "is protected by a password" in done.stderr) == (is_loaded, not is_loaded)
