@@ -42,6 +42,7 @@ class Disk:
     database: Database = field(default_factory=Database)
     scratch: dict[str, Tables] = field(default_factory=dict)  # by path
     remotes: tuple[Member, ...] = ()  # members of the cluster that this one joins
+    cluster_id: int = CLUSTER_ID
     _files_made: int = 0
 
     def adopt(self, database: Database) -> None:

@@ -30,7 +30,7 @@ from etcdkit.sim.backend import Database, Tables
 from etcdkit.sim.backend_jobs import JobBackend
 from etcdkit.sim.clock import ProcessKilled, ProcessLoop, as_any
 from etcdkit.sim.context import Context
-from etcdkit.sim.disk import CLUSTER_ID, Disk
+from etcdkit.sim.disk import Disk
 from etcdkit.sim.disk_queue import DiskQueue
 from etcdkit.sim.http import Application
 from etcdkit.sim.peers import VirtualPeers
@@ -150,7 +150,7 @@ class SimulatedProcess:
             self.backend.replace(Database([table.copy() for table in disk.received[snapshot.index]]))
         recovered = Recovered(
             member_id=self.member_id,
-            cluster_id=CLUSTER_ID,
+            cluster_id=disk.cluster_id,
             wal=as_any(self.wal),
             snapshotter=as_any(VirtualSnapshotter(self.wal, disk)),
             snapshot=snapshot,
