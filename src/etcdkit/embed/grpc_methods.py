@@ -5,11 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any
 
-from etcdkit.api.traffic.top import TOP_PATH, TopApi
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.api.traffic.v3 import TrafficInterceptor
-from etcdkit.api.traffic.v3_streams import ObservedPermission
 from etcdkit.api.v3.auth import AuthApi
 from etcdkit.api.v3.cluster import ClusterApi
 from etcdkit.api.v3.dispatch import Dispatcher
@@ -22,6 +20,8 @@ from etcdkit.api.v3.interceptors.client_version import check_client_versions
 from etcdkit.api.v3.interceptors.member_state import Interceptors
 from etcdkit.api.v3.interceptors.slow_calls import SlowCalls
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
+from etcdkit.api.v3.interceptors.traffic import TrafficInterceptor
+from etcdkit.api.v3.interceptors.traffic_streams import ObservedPermission
 from etcdkit.api.v3.kv import KvApi
 from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.lease_keepalive import LeaseKeepAliveApi
@@ -30,18 +30,20 @@ from etcdkit.api.v3.lock import LockApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
 from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.range_stream import RangeStreamApi
+from etcdkit.api.v3.top import TopApi
 from etcdkit.api.v3.watch import WatchApi
 from etcdkit.base.errors import UNAVAILABLE, Stopped
-from etcdkit.base.tasks import TaskOwner
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.urls import read_urls
 from etcdkit.embed.traffic import build_traffic
+from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.server import Server
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
 Methods = dict[bytes, UnaryMethod | StreamMethod]
+Handlers = dict[str, Callable[[Call], Any]]  # by the names of `pb.rpc_table`
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -124,18 +126,17 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     watch = WatchApi(server.watches, paused, loop=scheduler, has_leader=has_leader, permission=observed)
     keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=observed)
     ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
-    methods: Methods = {
-        **_kv_methods(kv, ranges),
-        b"/etcdserverpb.Watch/Watch": StreamMethod(watch.open),
-        **_lease_methods(lease, keep_alive),
-        **_cluster_methods(cluster),
-        **_maintenance_methods(maintenance),
-        **_auth_methods(auth),
-        **_health_methods(HealthApi()),
-        TOP_PATH: UnaryMethod(TopApi(traffic.traffic, header, permissions.auth).top),
+    methods: Methods = {}
+    local = LocalMethods(methods)  # Lock and Election use the other methods
+    handlers = {
+        **_key_handlers(kv, ranges, watch, lease, keep_alive),
+        **_member_handlers(cluster, maintenance, HealthApi(), TopApi(traffic.traffic, header, permissions.auth)),
+        **_auth_handlers(auth),
+        **_queue_handlers(LockApi(local, tasks), ElectionApi(local, tasks)),
     }
-    local = LocalMethods(methods)
-    _add_queues(methods, local, tasks)
+    assert handlers.keys() == RPC_BY_NAME.keys(), "each method needs a handler and a row in the table"
+    for name, spec in RPC_BY_NAME.items():
+        methods[spec.path] = UnaryMethod(handlers[name]) if spec.form == UNARY else StreamMethod(handlers[name])
     return GrpcApi(
         methods=methods,
         dispatcher=dispatcher,
@@ -168,90 +169,78 @@ def _add_interceptors(
     return interceptors
 
 
-def _add_queues(methods: Methods, local: LocalMethods, tasks: TaskOwner) -> None:
-    """Add Lock and Election, which use the other methods. All but Observe are unary on the wire."""
-    lock = LockApi(local, tasks)
-    election = ElectionApi(local, tasks)
-    methods[b"/v3lockpb.Lock/Lock"] = StreamMethod(lock.lock)
-    methods[b"/v3lockpb.Lock/Unlock"] = StreamMethod(lock.unlock)
-    methods[b"/v3electionpb.Election/Campaign"] = StreamMethod(election.campaign)
-    methods[b"/v3electionpb.Election/Proclaim"] = StreamMethod(election.proclaim)
-    methods[b"/v3electionpb.Election/Leader"] = StreamMethod(election.leader)
-    methods[b"/v3electionpb.Election/Observe"] = StreamMethod(election.observe)
-    methods[b"/v3electionpb.Election/Resign"] = StreamMethod(election.resign)
-
-
-def _kv_methods(kv: KvApi, ranges: RangeStreamApi) -> Methods:
+def _key_handlers(
+    kv: KvApi, ranges: RangeStreamApi, watch: WatchApi, lease: LeaseApi, keep_alive: LeaseKeepAliveApi
+) -> Handlers:
     return {
-        b"/etcdserverpb.KV/Range": UnaryMethod(kv.range),
-        b"/etcdserverpb.KV/RangeStream": StreamMethod(ranges.open),
-        b"/etcdserverpb.KV/Put": UnaryMethod(kv.put),
-        b"/etcdserverpb.KV/DeleteRange": UnaryMethod(kv.delete_range),
-        b"/etcdserverpb.KV/Txn": UnaryMethod(kv.txn),
-        b"/etcdserverpb.KV/Compact": UnaryMethod(kv.compact),
+        "KV/Range": kv.range,
+        "KV/RangeStream": ranges.open,
+        "KV/Put": kv.put,
+        "KV/DeleteRange": kv.delete_range,
+        "KV/Txn": kv.txn,
+        "KV/Compact": kv.compact,
+        "Watch/Watch": watch.open,
+        "Lease/LeaseGrant": lease.grant,
+        "Lease/LeaseRevoke": lease.revoke,
+        "Lease/LeaseKeepAlive": keep_alive.open,
+        "Lease/LeaseTimeToLive": lease.time_to_live,
+        "Lease/LeaseLeases": lease.leases,
     }
 
 
-def _health_methods(health: HealthApi) -> Methods:
+def _member_handlers(cluster: ClusterApi, maintenance: MaintenanceApi, health: HealthApi, top: TopApi) -> Handlers:
     return {
-        b"/grpc.health.v1.Health/Check": UnaryMethod(health.check),
-        b"/grpc.health.v1.Health/List": UnaryMethod(health.list),
-        b"/grpc.health.v1.Health/Watch": StreamMethod(health.watch),
+        "Cluster/MemberAdd": cluster.member_add,
+        "Cluster/MemberRemove": cluster.member_remove,
+        "Cluster/MemberUpdate": cluster.member_update,
+        "Cluster/MemberPromote": cluster.member_promote,
+        "Cluster/MemberList": cluster.member_list,
+        "Maintenance/Alarm": maintenance.alarm,
+        "Maintenance/Status": maintenance.status,
+        "Maintenance/Defragment": maintenance.defragment,
+        "Maintenance/Hash": maintenance.hash,
+        "Maintenance/HashKV": maintenance.hash_kv,
+        "Maintenance/Snapshot": maintenance.snapshot,
+        "Maintenance/MoveLeader": maintenance.move_leader,
+        "Maintenance/Downgrade": maintenance.downgrade,
+        "Health/Check": health.check,
+        "Health/List": health.list,
+        "Health/Watch": health.watch,
+        "Traffic/Top": top.top,
     }
 
 
-def _lease_methods(lease: LeaseApi, keep_alive: LeaseKeepAliveApi) -> Methods:
+def _auth_handlers(auth: AuthApi) -> Handlers:
     return {
-        b"/etcdserverpb.Lease/LeaseGrant": UnaryMethod(lease.grant),
-        b"/etcdserverpb.Lease/LeaseRevoke": UnaryMethod(lease.revoke),
-        b"/etcdserverpb.Lease/LeaseKeepAlive": StreamMethod(keep_alive.open),
-        b"/etcdserverpb.Lease/LeaseTimeToLive": UnaryMethod(lease.time_to_live),
-        b"/etcdserverpb.Lease/LeaseLeases": UnaryMethod(lease.leases),
+        "Auth/AuthEnable": auth.auth_enable,
+        "Auth/AuthDisable": auth.auth_disable,
+        "Auth/AuthStatus": auth.auth_status,
+        "Auth/Authenticate": auth.authenticate,
+        "Auth/UserAdd": auth.user_add,
+        "Auth/UserGet": auth.user_get,
+        "Auth/UserList": auth.user_list,
+        "Auth/UserDelete": auth.user_delete,
+        "Auth/UserChangePassword": auth.user_change_password,
+        "Auth/UserGrantRole": auth.user_grant_role,
+        "Auth/UserRevokeRole": auth.user_revoke_role,
+        "Auth/RoleAdd": auth.role_add,
+        "Auth/RoleGet": auth.role_get,
+        "Auth/RoleList": auth.role_list,
+        "Auth/RoleDelete": auth.role_delete,
+        "Auth/RoleGrantPermission": auth.role_grant_permission,
+        "Auth/RoleRevokePermission": auth.role_revoke_permission,
     }
 
 
-def _cluster_methods(cluster: ClusterApi) -> Methods:
+def _queue_handlers(lock: LockApi, election: ElectionApi) -> Handlers:
     return {
-        b"/etcdserverpb.Cluster/MemberAdd": UnaryMethod(cluster.member_add),
-        b"/etcdserverpb.Cluster/MemberRemove": UnaryMethod(cluster.member_remove),
-        b"/etcdserverpb.Cluster/MemberUpdate": UnaryMethod(cluster.member_update),
-        b"/etcdserverpb.Cluster/MemberPromote": UnaryMethod(cluster.member_promote),
-        b"/etcdserverpb.Cluster/MemberList": UnaryMethod(cluster.member_list),
-    }
-
-
-def _maintenance_methods(maintenance: MaintenanceApi) -> Methods:
-    return {
-        b"/etcdserverpb.Maintenance/Alarm": UnaryMethod(maintenance.alarm),
-        b"/etcdserverpb.Maintenance/Status": UnaryMethod(maintenance.status),
-        b"/etcdserverpb.Maintenance/Defragment": UnaryMethod(maintenance.defragment),
-        b"/etcdserverpb.Maintenance/Hash": UnaryMethod(maintenance.hash),
-        b"/etcdserverpb.Maintenance/HashKV": UnaryMethod(maintenance.hash_kv),
-        b"/etcdserverpb.Maintenance/Snapshot": StreamMethod(maintenance.snapshot),
-        b"/etcdserverpb.Maintenance/MoveLeader": UnaryMethod(maintenance.move_leader),
-        b"/etcdserverpb.Maintenance/Downgrade": UnaryMethod(maintenance.downgrade),
-    }
-
-
-def _auth_methods(auth: AuthApi) -> Methods:
-    return {
-        b"/etcdserverpb.Auth/AuthEnable": UnaryMethod(auth.auth_enable),
-        b"/etcdserverpb.Auth/AuthDisable": UnaryMethod(auth.auth_disable),
-        b"/etcdserverpb.Auth/AuthStatus": UnaryMethod(auth.auth_status),
-        b"/etcdserverpb.Auth/Authenticate": UnaryMethod(auth.authenticate),
-        b"/etcdserverpb.Auth/UserAdd": UnaryMethod(auth.user_add),
-        b"/etcdserverpb.Auth/UserGet": UnaryMethod(auth.user_get),
-        b"/etcdserverpb.Auth/UserList": UnaryMethod(auth.user_list),
-        b"/etcdserverpb.Auth/UserDelete": UnaryMethod(auth.user_delete),
-        b"/etcdserverpb.Auth/UserChangePassword": UnaryMethod(auth.user_change_password),
-        b"/etcdserverpb.Auth/UserGrantRole": UnaryMethod(auth.user_grant_role),
-        b"/etcdserverpb.Auth/UserRevokeRole": UnaryMethod(auth.user_revoke_role),
-        b"/etcdserverpb.Auth/RoleAdd": UnaryMethod(auth.role_add),
-        b"/etcdserverpb.Auth/RoleGet": UnaryMethod(auth.role_get),
-        b"/etcdserverpb.Auth/RoleList": UnaryMethod(auth.role_list),
-        b"/etcdserverpb.Auth/RoleDelete": UnaryMethod(auth.role_delete),
-        b"/etcdserverpb.Auth/RoleGrantPermission": UnaryMethod(auth.role_grant_permission),
-        b"/etcdserverpb.Auth/RoleRevokePermission": UnaryMethod(auth.role_revoke_permission),
+        "Lock/Lock": lock.lock,
+        "Lock/Unlock": lock.unlock,
+        "Election/Campaign": election.campaign,
+        "Election/Proclaim": election.proclaim,
+        "Election/Leader": election.leader,
+        "Election/Observe": election.observe,
+        "Election/Resign": election.resign,
     }
 
 

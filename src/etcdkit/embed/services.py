@@ -7,7 +7,6 @@ import functools
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.api.traffic.top import TOP_PATH
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info
@@ -17,6 +16,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import stage_of
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import open_audit_log
+from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import REQUEST_BUCKETS
 from etcdkit.server.requests.listener import ApiListener
@@ -74,7 +74,8 @@ class Services:
             on_failure=self._refuse_all,
         )
         # The metrics of gRPC have the same labels as etcd's.
-        server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != TOP_PATH}
+        top_path = RPC_BY_NAME["Traffic/Top"].path
+        server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != top_path}
         server.metrics.find_certificate_expiries = tls.find_expiries
         if behavior.has_feature_metrics:
             server.metrics.feature_enabled = {

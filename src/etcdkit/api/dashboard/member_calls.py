@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
-from etcdkit.api.v3.local import LocalMethods
+from etcdkit.api.v3.local import LocalMethods, WebOrigin
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
@@ -79,7 +79,7 @@ class PeerChannels:
         self._channels.clear()
 
 
-class MemberCalls:
+class MemberCalls(WebOrigin):
     """Implements `calls.Calls` for one request of the page, and `api.v3.local.Origin` for the handlers."""
 
     def __init__(
@@ -93,13 +93,12 @@ class MemberCalls:
         address: str,
         common_name: str | None = None,
     ) -> None:
+        super().__init__("dashboard", address, common_name)
         self._methods = methods
         self._member_id = member_id
         self._peers = peers
         self._read_metrics = read_metrics
         self._token = token.encode()
-        self.peer = address
-        self.common_name = common_name  # of the browser's certificate: it names the client, but is never its user
 
     @property
     def is_one_member(self) -> bool:

@@ -9,8 +9,7 @@ from starlette.routing import BaseRoute, Match
 from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.app import JsonGateway
-from etcdkit.api.gateway.paths import BETA_PREFIX, PREFIX, is_gateway_path
-from etcdkit.api.ops.middleware import redirect
+from etcdkit.api.ops.middleware import BETA_PREFIX, PREFIX, is_gateway_path, redirect
 from etcdkit.api.ops.responses import not_found
 from etcdkit.api.v3.local import LocalMethods
 

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+from etcdkit.api.v3.local import WebOrigin
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
 
 METADATA_PREFIX: Final = b"grpc-metadata-"
@@ -19,12 +20,11 @@ _TIMEOUT = re.compile(rb"([0-9]{1,18})([HMSmun])")
 _UNIT_SECONDS: Final = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1e-6, b"n": 1e-9}
 
 
-class HttpOrigin:
+class HttpOrigin(WebOrigin):
     """Implements `api.v3.local.Origin`."""
 
     def __init__(self, headers: Iterable[tuple[bytes, bytes]], peer: str, common_name: str | None = None) -> None:
-        self.peer = peer
-        self.common_name = common_name  # of the client certificate: it names the client, but is never its user
+        super().__init__("gateway", peer, common_name)
         self._metadata: dict[bytes, bytes] = {}
         self._timeout: bytes | None = None
         for name, value in headers:

@@ -17,10 +17,12 @@ from urllib.parse import quote
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from etcdkit.api.gateway.paths import is_gateway_path
 from etcdkit.api.ops.host_name import host_name
 from etcdkit.api.ops.responses import error_response
 
+# The paths of the JSON gateway. The prefix before 3.4 is rewritten to the new one, as in etcd.
+PREFIX: Final = "/v3/"
+BETA_PREFIX: Final = "/v3beta/"
 ALLOWED_METHODS: Final = "POST, GET, OPTIONS, PUT, DELETE"
 ALLOWED_HEADERS: Final = "accept, content-type, authorization"
 REBINDING_TEXT: Final = (
@@ -33,6 +35,10 @@ IGNORED_NAME_TEXT: Final = (
 )
 # The transport puts the common name of the client's certificate under this key of the scope's state.
 COMMON_NAME: Final = "common_name"
+
+
+def is_gateway_path(path: str) -> bool:
+    return path.startswith((PREFIX, BETA_PREFIX))
 
 
 def _no_names_count() -> bool:

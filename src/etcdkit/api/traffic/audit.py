@@ -1,7 +1,7 @@
 """The audit log: makes one line of JSON for a request, and passes the lines to the file in batches.
 
-A line is made when the result is known. Its parts are chosen one by one (`v3_fields`, `v2`): nothing of a request or of
-an error is copied as a whole, so no value, password or token can get in.
+A line is made when the result is known. Its parts are chosen one by one (see `pb.rpc_table`): nothing of a request or
+of an error is copied as a whole, so no value, password or token can get in.
 """
 
 from __future__ import annotations

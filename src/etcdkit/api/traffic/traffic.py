@@ -1,8 +1,8 @@
 """The traffic of a member's clients: the one place that the requests of all APIs pass.
 
-    v3.py (gRPC, JSON gateway, dashboard), v2.py  >  Traffic  >  load.py    what `top` shows
-                                                                 limits.py  requests and bytes a second
-                                                                 audit.py   one line for each request
+    v3/interceptors/traffic.py (gRPC, JSON gateway, dashboard)  >  Traffic  >  load.py    what `top` shows
+    v2/traffic.py                                                              limits.py  requests and bytes a second
+                                                                               audit.py   one line for each request
 
 Without limits and an audit log, a request costs one countdown, and only the few that are picked get a `Visit`. All of
 this happens before a proposal or after its result: what an entry does never depends on it.

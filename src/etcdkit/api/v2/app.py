@@ -21,7 +21,6 @@ from starlette.types import Receive, Scope, Send
 from etcdkit.api.gateway.exchange import Gone, Header, HttpExchange
 from etcdkit.api.ops.middleware import COMMON_NAME
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.api.traffic.v2 import V2Visit
 from etcdkit.api.v2.auth import AUTH_PATH, AuthHandler
 from etcdkit.api.v2.exchange import HttpResponse, message_response
 from etcdkit.api.v2.form import FORM_METHODS
@@ -29,6 +28,7 @@ from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
 from etcdkit.api.v2.members import MACHINES_PATH, MEMBERS_PATH, MembersHandler
 from etcdkit.api.v2.stats import STATS_PATH, StatsHandler
+from etcdkit.api.v2.traffic import V2Visit
 from etcdkit.base.errors import RequestTooManyRequests
 from etcdkit.transport.http1.plain import HttpRequest
 

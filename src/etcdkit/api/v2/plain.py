@@ -12,10 +12,10 @@ from urllib.parse import unquote_to_bytes
 
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.api.traffic.v2 import V2Visit
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.key_request import PREFIX
 from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
+from etcdkit.api.v2.traffic import V2Visit
 from etcdkit.state.v2store import V2Store
 from etcdkit.transport.http1.plain import HttpRequest, PlainAnswer, PlainReply, date_line
 

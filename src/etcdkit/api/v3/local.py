@@ -47,6 +47,15 @@ class Origin(Protocol):
     def metadata(self, name: bytes) -> bytes | None: ...
 
 
+class WebOrigin:
+    """The base of the origins that are HTTP requests."""
+
+    def __init__(self, api: str, peer: str, common_name: str | None) -> None:
+        self.api = api  # its name in the audit log
+        self.peer = peer
+        self.common_name = common_name  # of the client's certificate: it names the client, but is never its user
+
+
 class LocalMethods:
     """All methods of a member, for calls in process."""
 

@@ -1,7 +1,6 @@
-"""The unary methods of the v3 API: path, response type, and whether a failed call may be repeated.
+"""The unary methods of the v3 API with their response types.
 
-Reads are repeatable, writes are not (see `retry`), with the same division as in etcd's client. A repeatable call
-that changes nothing, and that each member answers alike, is also hedged (see `hedging`).
+`pb.rpc_table` says which are repeated after a failure (see `retry`), and which are hedged (see `hedging`).
 """
 
 from __future__ import annotations
@@ -11,6 +10,7 @@ from typing import Final, Generic, TypeVar
 from google.protobuf.message import Message
 
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.rpc_table import HEDGE, ONCE, RPC_BY_NAME
 
 Answer = TypeVar("Answer", bound=Message)
 
@@ -31,72 +31,57 @@ class Method(Generic[Answer]):
         self.is_hedged = is_hedged
 
 
-KV_RANGE: Final = Method(b"/etcdserverpb.KV/Range", rpc.RangeResponse, repeatable=True, is_hedged=True)
-KV_PUT: Final = Method(b"/etcdserverpb.KV/Put", rpc.PutResponse, repeatable=False)
-KV_DELETE_RANGE: Final = Method(b"/etcdserverpb.KV/DeleteRange", rpc.DeleteRangeResponse, repeatable=False)
-KV_TXN: Final = Method(b"/etcdserverpb.KV/Txn", rpc.TxnResponse, repeatable=False)
+def method_of(name: str, answer: type[Answer]) -> Method[Answer]:
+    spec = RPC_BY_NAME[name]
+    return Method(spec.path, answer, repeatable=spec.retry != ONCE, is_hedged=spec.retry == HEDGE)
+
+
+KV_RANGE: Final = method_of("KV/Range", rpc.RangeResponse)
+KV_PUT: Final = method_of("KV/Put", rpc.PutResponse)
+KV_DELETE_RANGE: Final = method_of("KV/DeleteRange", rpc.DeleteRangeResponse)
+KV_TXN: Final = method_of("KV/Txn", rpc.TxnResponse)
 # A transaction that only reads; the caller must check that.
-KV_TXN_READ: Final = Method(b"/etcdserverpb.KV/Txn", rpc.TxnResponse, repeatable=True, is_hedged=True)
-KV_COMPACT: Final = Method(b"/etcdserverpb.KV/Compact", rpc.CompactionResponse, repeatable=False)
+KV_TXN_READ: Final = Method(KV_TXN.path, rpc.TxnResponse, repeatable=True, is_hedged=True)
+KV_COMPACT: Final = method_of("KV/Compact", rpc.CompactionResponse)
 
-LEASE_GRANT: Final = Method(b"/etcdserverpb.Lease/LeaseGrant", rpc.LeaseGrantResponse, repeatable=True)
-LEASE_REVOKE: Final = Method(b"/etcdserverpb.Lease/LeaseRevoke", rpc.LeaseRevokeResponse, repeatable=True)
-LEASE_TIME_TO_LIVE: Final = Method(
-    b"/etcdserverpb.Lease/LeaseTimeToLive", rpc.LeaseTimeToLiveResponse, repeatable=True, is_hedged=True
-)
-LEASE_LEASES: Final = Method(
-    b"/etcdserverpb.Lease/LeaseLeases", rpc.LeaseLeasesResponse, repeatable=True, is_hedged=True
-)
+LEASE_GRANT: Final = method_of("Lease/LeaseGrant", rpc.LeaseGrantResponse)
+LEASE_REVOKE: Final = method_of("Lease/LeaseRevoke", rpc.LeaseRevokeResponse)
+LEASE_TIME_TO_LIVE: Final = method_of("Lease/LeaseTimeToLive", rpc.LeaseTimeToLiveResponse)
+LEASE_LEASES: Final = method_of("Lease/LeaseLeases", rpc.LeaseLeasesResponse)
 
-CLUSTER_MEMBER_LIST: Final = Method(
-    b"/etcdserverpb.Cluster/MemberList", rpc.MemberListResponse, repeatable=True, is_hedged=True
-)
-CLUSTER_MEMBER_ADD: Final = Method(b"/etcdserverpb.Cluster/MemberAdd", rpc.MemberAddResponse, repeatable=False)
-CLUSTER_MEMBER_REMOVE: Final = Method(b"/etcdserverpb.Cluster/MemberRemove", rpc.MemberRemoveResponse, repeatable=False)
-CLUSTER_MEMBER_UPDATE: Final = Method(b"/etcdserverpb.Cluster/MemberUpdate", rpc.MemberUpdateResponse, repeatable=False)
-CLUSTER_MEMBER_PROMOTE: Final = Method(
-    b"/etcdserverpb.Cluster/MemberPromote", rpc.MemberPromoteResponse, repeatable=False
-)
+CLUSTER_MEMBER_LIST: Final = method_of("Cluster/MemberList", rpc.MemberListResponse)
+CLUSTER_MEMBER_ADD: Final = method_of("Cluster/MemberAdd", rpc.MemberAddResponse)
+CLUSTER_MEMBER_REMOVE: Final = method_of("Cluster/MemberRemove", rpc.MemberRemoveResponse)
+CLUSTER_MEMBER_UPDATE: Final = method_of("Cluster/MemberUpdate", rpc.MemberUpdateResponse)
+CLUSTER_MEMBER_PROMOTE: Final = method_of("Cluster/MemberPromote", rpc.MemberPromoteResponse)
 
-MAINTENANCE_ALARM: Final = Method(b"/etcdserverpb.Maintenance/Alarm", rpc.AlarmResponse, repeatable=True)
-MAINTENANCE_STATUS: Final = Method(b"/etcdserverpb.Maintenance/Status", rpc.StatusResponse, repeatable=True)
-MAINTENANCE_DEFRAGMENT: Final = Method(
-    b"/etcdserverpb.Maintenance/Defragment", rpc.DefragmentResponse, repeatable=False
-)
-MAINTENANCE_HASH_KV: Final = Method(b"/etcdserverpb.Maintenance/HashKV", rpc.HashKVResponse, repeatable=True)
-MAINTENANCE_MOVE_LEADER: Final = Method(
-    b"/etcdserverpb.Maintenance/MoveLeader", rpc.MoveLeaderResponse, repeatable=True
-)
-MAINTENANCE_DOWNGRADE: Final = Method(b"/etcdserverpb.Maintenance/Downgrade", rpc.DowngradeResponse, repeatable=False)
+MAINTENANCE_ALARM: Final = method_of("Maintenance/Alarm", rpc.AlarmResponse)
+MAINTENANCE_STATUS: Final = method_of("Maintenance/Status", rpc.StatusResponse)
+MAINTENANCE_DEFRAGMENT: Final = method_of("Maintenance/Defragment", rpc.DefragmentResponse)
+MAINTENANCE_HASH_KV: Final = method_of("Maintenance/HashKV", rpc.HashKVResponse)
+MAINTENANCE_MOVE_LEADER: Final = method_of("Maintenance/MoveLeader", rpc.MoveLeaderResponse)
+MAINTENANCE_DOWNGRADE: Final = method_of("Maintenance/Downgrade", rpc.DowngradeResponse)
 
-AUTH_AUTHENTICATE: Final = Method(
-    b"/etcdserverpb.Auth/Authenticate", rpc.AuthenticateResponse, repeatable=True, is_hedged=True
-)
-AUTH_ENABLE: Final = Method(b"/etcdserverpb.Auth/AuthEnable", rpc.AuthEnableResponse, repeatable=False)
-AUTH_DISABLE: Final = Method(b"/etcdserverpb.Auth/AuthDisable", rpc.AuthDisableResponse, repeatable=False)
-AUTH_STATUS: Final = Method(b"/etcdserverpb.Auth/AuthStatus", rpc.AuthStatusResponse, repeatable=True, is_hedged=True)
-USER_ADD: Final = Method(b"/etcdserverpb.Auth/UserAdd", rpc.AuthUserAddResponse, repeatable=False)
-USER_GET: Final = Method(b"/etcdserverpb.Auth/UserGet", rpc.AuthUserGetResponse, repeatable=True, is_hedged=True)
-USER_LIST: Final = Method(b"/etcdserverpb.Auth/UserList", rpc.AuthUserListResponse, repeatable=True, is_hedged=True)
-USER_DELETE: Final = Method(b"/etcdserverpb.Auth/UserDelete", rpc.AuthUserDeleteResponse, repeatable=False)
-USER_CHANGE_PASSWORD: Final = Method(
-    b"/etcdserverpb.Auth/UserChangePassword", rpc.AuthUserChangePasswordResponse, repeatable=False
-)
-USER_GRANT_ROLE: Final = Method(b"/etcdserverpb.Auth/UserGrantRole", rpc.AuthUserGrantRoleResponse, repeatable=False)
-USER_REVOKE_ROLE: Final = Method(b"/etcdserverpb.Auth/UserRevokeRole", rpc.AuthUserRevokeRoleResponse, repeatable=False)
-ROLE_ADD: Final = Method(b"/etcdserverpb.Auth/RoleAdd", rpc.AuthRoleAddResponse, repeatable=False)
-ROLE_GET: Final = Method(b"/etcdserverpb.Auth/RoleGet", rpc.AuthRoleGetResponse, repeatable=True, is_hedged=True)
-ROLE_LIST: Final = Method(b"/etcdserverpb.Auth/RoleList", rpc.AuthRoleListResponse, repeatable=True, is_hedged=True)
-ROLE_DELETE: Final = Method(b"/etcdserverpb.Auth/RoleDelete", rpc.AuthRoleDeleteResponse, repeatable=False)
-ROLE_GRANT_PERMISSION: Final = Method(
-    b"/etcdserverpb.Auth/RoleGrantPermission", rpc.AuthRoleGrantPermissionResponse, repeatable=False
-)
-ROLE_REVOKE_PERMISSION: Final = Method(
-    b"/etcdserverpb.Auth/RoleRevokePermission", rpc.AuthRoleRevokePermissionResponse, repeatable=False
-)
+AUTH_AUTHENTICATE: Final = method_of("Auth/Authenticate", rpc.AuthenticateResponse)
+AUTH_ENABLE: Final = method_of("Auth/AuthEnable", rpc.AuthEnableResponse)
+AUTH_DISABLE: Final = method_of("Auth/AuthDisable", rpc.AuthDisableResponse)
+AUTH_STATUS: Final = method_of("Auth/AuthStatus", rpc.AuthStatusResponse)
+USER_ADD: Final = method_of("Auth/UserAdd", rpc.AuthUserAddResponse)
+USER_GET: Final = method_of("Auth/UserGet", rpc.AuthUserGetResponse)
+USER_LIST: Final = method_of("Auth/UserList", rpc.AuthUserListResponse)
+USER_DELETE: Final = method_of("Auth/UserDelete", rpc.AuthUserDeleteResponse)
+USER_CHANGE_PASSWORD: Final = method_of("Auth/UserChangePassword", rpc.AuthUserChangePasswordResponse)
+USER_GRANT_ROLE: Final = method_of("Auth/UserGrantRole", rpc.AuthUserGrantRoleResponse)
+USER_REVOKE_ROLE: Final = method_of("Auth/UserRevokeRole", rpc.AuthUserRevokeRoleResponse)
+ROLE_ADD: Final = method_of("Auth/RoleAdd", rpc.AuthRoleAddResponse)
+ROLE_GET: Final = method_of("Auth/RoleGet", rpc.AuthRoleGetResponse)
+ROLE_LIST: Final = method_of("Auth/RoleList", rpc.AuthRoleListResponse)
+ROLE_DELETE: Final = method_of("Auth/RoleDelete", rpc.AuthRoleDeleteResponse)
+ROLE_GRANT_PERMISSION: Final = method_of("Auth/RoleGrantPermission", rpc.AuthRoleGrantPermissionResponse)
+ROLE_REVOKE_PERMISSION: Final = method_of("Auth/RoleRevokePermission", rpc.AuthRoleRevokePermissionResponse)
 
 # Streams.
-RANGE_STREAM_PATH: Final = b"/etcdserverpb.KV/RangeStream"
-WATCH_PATH: Final = b"/etcdserverpb.Watch/Watch"
-LEASE_KEEP_ALIVE_PATH: Final = b"/etcdserverpb.Lease/LeaseKeepAlive"
-SNAPSHOT_PATH: Final = b"/etcdserverpb.Maintenance/Snapshot"
+RANGE_STREAM_PATH: Final = RPC_BY_NAME["KV/RangeStream"].path
+WATCH_PATH: Final = RPC_BY_NAME["Watch/Watch"].path
+LEASE_KEEP_ALIVE_PATH: Final = RPC_BY_NAME["Lease/LeaseKeepAlive"].path
+SNAPSHOT_PATH: Final = RPC_BY_NAME["Maintenance/Snapshot"].path

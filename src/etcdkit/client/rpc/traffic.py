@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.client.rpc.method import Method
+from etcdkit.client.rpc.method import method_of
 from etcdkit.pb import traffic_pb2
 
-TRAFFIC_TOP: Final = Method(b"/etcdkit.Traffic/Top", traffic_pb2.TopResponse, repeatable=True)
+TRAFFIC_TOP: Final = method_of("Traffic/Top", traffic_pb2.TopResponse)
 # What the code UNIMPLEMENTED means for this method.
 NO_TOP_TEXT: Final = "it does not count its load by client: Go's etcd, proxies and older versions of etcdkit do not"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.pb.rpc_table import READ, RPC_BY_NAME, UNARY, RpcSpec
 from etcdkit.proxy.grpc.cluster import Registry
 from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy
@@ -14,52 +15,7 @@ from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
 Methods = dict[bytes, UnaryMethod | StreamMethod]
 
-# Forwarded unchanged. Reads are repeated if the answer was interrupted, changes are not.
-QUESTIONS: Final = (
-    "etcdserverpb.Lease/LeaseLeases",
-    "etcdserverpb.Maintenance/Status",
-    "etcdserverpb.Maintenance/Hash",
-    "etcdserverpb.Maintenance/HashKV",
-    "etcdserverpb.Auth/AuthStatus",
-    "etcdserverpb.Auth/UserGet",
-    "etcdserverpb.Auth/UserList",
-    "etcdserverpb.Auth/RoleGet",
-    "etcdserverpb.Auth/RoleList",
-)
-CHANGES: Final = (
-    "etcdserverpb.Lease/LeaseGrant",
-    "etcdserverpb.Cluster/MemberAdd",
-    "etcdserverpb.Cluster/MemberRemove",
-    "etcdserverpb.Cluster/MemberUpdate",
-    "etcdserverpb.Cluster/MemberPromote",
-    "etcdserverpb.Maintenance/Alarm",
-    "etcdserverpb.Maintenance/Defragment",
-    "etcdserverpb.Maintenance/MoveLeader",
-    "etcdserverpb.Maintenance/Downgrade",
-    "etcdserverpb.Auth/AuthEnable",
-    "etcdserverpb.Auth/AuthDisable",
-    "etcdserverpb.Auth/Authenticate",
-    "etcdserverpb.Auth/UserAdd",
-    "etcdserverpb.Auth/UserDelete",
-    "etcdserverpb.Auth/UserChangePassword",
-    "etcdserverpb.Auth/UserGrantRole",
-    "etcdserverpb.Auth/UserRevokeRole",
-    "etcdserverpb.Auth/RoleAdd",
-    "etcdserverpb.Auth/RoleDelete",
-    "etcdserverpb.Auth/RoleGrantPermission",
-    "etcdserverpb.Auth/RoleRevokePermission",
-)
-# One request, and responses that may take long: they must end if the client disconnects.
-STREAMS: Final = (
-    "etcdserverpb.Maintenance/Snapshot",
-    "v3lockpb.Lock/Lock",
-    "v3lockpb.Lock/Unlock",
-    "v3electionpb.Election/Campaign",
-    "v3electionpb.Election/Proclaim",
-    "v3electionpb.Election/Leader",
-    "v3electionpb.Election/Observe",
-    "v3electionpb.Election/Resign",
-)
+NOT_SERVED: Final = ("KV/RangeStream", "Health/", "Traffic/")
 
 
 def build_methods(
@@ -71,23 +27,23 @@ def build_methods(
     registry: Registry | None,
 ) -> Methods:
     """Return the methods. Without a registry, MemberList returns the cluster's real members."""
-    methods: Methods = {_path(name): forwarding.unary(is_repeatable=True) for name in QUESTIONS}
-    methods |= {_path(name): forwarding.unary(is_repeatable=False) for name in CHANGES}
-    methods |= {_path(name): forwarding.stream() for name in STREAMS}
-    members = forwarding.unary(is_repeatable=True) if registry is None else forwarding.answering(registry.member_list)
-    return methods | {
-        b"/etcdserverpb.KV/Range": forwarding.answering(kv.range),
-        b"/etcdserverpb.KV/Put": forwarding.answering(kv.put),
-        b"/etcdserverpb.KV/DeleteRange": forwarding.answering(kv.delete_range),
-        b"/etcdserverpb.KV/Txn": forwarding.answering(kv.txn),
-        b"/etcdserverpb.KV/Compact": forwarding.answering(kv.compact),
-        b"/etcdserverpb.Watch/Watch": StreamMethod(watch.open),
-        b"/etcdserverpb.Lease/LeaseKeepAlive": StreamMethod(keep_alive.open),
-        b"/etcdserverpb.Lease/LeaseRevoke": forwarding.answering(lease.revoke),
-        b"/etcdserverpb.Lease/LeaseTimeToLive": forwarding.answering(lease.time_to_live),
-        b"/etcdserverpb.Cluster/MemberList": members,
+    own: dict[str, UnaryMethod | StreamMethod] = {
+        "KV/Range": forwarding.answering(kv.range),
+        "KV/Put": forwarding.answering(kv.put),
+        "KV/DeleteRange": forwarding.answering(kv.delete_range),
+        "KV/Txn": forwarding.answering(kv.txn),
+        "KV/Compact": forwarding.answering(kv.compact),
+        "Watch/Watch": StreamMethod(watch.open),
+        "Lease/LeaseKeepAlive": StreamMethod(keep_alive.open),
+        "Lease/LeaseRevoke": forwarding.answering(lease.revoke),
+        "Lease/LeaseTimeToLive": forwarding.answering(lease.time_to_live),
     }
+    if registry is not None:
+        own["Cluster/MemberList"] = forwarding.answering(registry.member_list)
+    served = [spec for spec in RPC_BY_NAME.values() if not spec.name.startswith(NOT_SERVED)]
+    return {spec.path: own[spec.name] if spec.name in own else _forward(forwarding, spec) for spec in served}
 
 
-def _path(name: str) -> bytes:
-    return f"/{name}".encode()
+def _forward(forwarding: Forwarding, spec: RpcSpec) -> UnaryMethod | StreamMethod:
+    """Forward it unchanged. Reads are repeated if the answer was interrupted, changes are not."""
+    return forwarding.unary(is_repeatable=spec.effect == READ) if spec.form == UNARY else forwarding.stream()

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 import resource
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 from prometheus_client import GCCollector, PlatformCollector, ProcessCollector
@@ -19,19 +19,14 @@ from prometheus_client.core import CollectorRegistry, Metric
 from prometheus_client.registry import Collector
 
 from etcdkit.base.errors import CODE_NAMES
+from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_PATH, SERVER_STREAM
 from etcdkit.server.metrics.families import FAMILIES, HEALTH_FAMILIES, PROXY_FAMILIES, Family
 from etcdkit.server.metrics.histogram import Histogram
 from etcdkit.server.metrics.source import GRPC_HANDLING_BUCKETS, Labels, MetricsSource
 from etcdkit.server.metrics.text_format import format_float, write_text
 
-STREAM_TYPES: Final[Mapping[bytes, str]] = {
-    b"/etcdserverpb.Watch/Watch": "bidi_stream",
-    b"/etcdserverpb.Lease/LeaseKeepAlive": "bidi_stream",
-    b"/etcdserverpb.Maintenance/Snapshot": "server_stream",
-    b"/etcdserverpb.KV/RangeStream": "server_stream",
-    b"/v3electionpb.Election/Observe": "server_stream",
-    b"/grpc.health.v1.Health/Watch": "server_stream",
-}
+_FORM_NAMES: Final = {SERVER_STREAM: "server_stream", BIDI_STREAM: "bidi_stream"}
+STREAM_TYPES: Final = {path: _FORM_NAMES[spec.form] for path, spec in RPC_BY_PATH.items() if spec.form in _FORM_NAMES}
 
 
 class Metrics:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.api.gateway.paths import RPCS, find_rpc, is_gateway_path
+from etcdkit.api.gateway.paths import RPCS, find_rpc
+from etcdkit.api.ops.middleware import is_gateway_path
 
 
 def test_every_method_has_its_path() -> None:

@@ -1,11 +1,7 @@
 """Authentication interceptor: while authentication is on, it finds the user of each call and checks some methods.
 
-    any user     leases, the list of members, status, alarms
-    root         compaction, changes of members, raising alarms, hashes, snapshots, defragmentation, moving the leader
-
-All other permissions are checked later: those for keys when a request is applied or read (state.auth.checks), those for
-users and roles in the store. So a call with an invalid token reaches its handler, which reports other errors first, as
-etcd does.
+`pb.rpc_table` has the permission of each method. Those for keys, users and roles are checked later. So a call with an
+invalid token reaches its handler, which reports other errors first, as etcd does.
 
 A token that this member does not know may just have been issued by another member: the call waits until all entries
 that are committed by then are applied here, and streams are not read before that. etcd waits for the entry that the
@@ -26,46 +22,18 @@ from etcdkit.api.v3.interceptors.deferred_stream import DeferredStream
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, PermissionDenied, UserEmpty, UserNotFound
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.rpc_table import BY_STATE, INNER, LOG_IN, OPEN, ROOT, ROOT_TO_WRITE, ROOT_UNTRANSLATED, RPC_BY_PATH
 from etcdkit.server.consensus.raft_status import RaftStatus
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call
 
-# The permission that a method requires before its handler runs.
-LOG_IN: Final = 1
-ROOT: Final = 2
-# Requires root, too, but the Maintenance service of 3.5 does not translate its errors to gRPC codes.
-ROOT_UNTRANSLATED: Final = 3
-
-ALARM_PATH: Final = b"/etcdserverpb.Maintenance/Alarm"
-RULES: Final = {
-    b"/etcdserverpb.KV/Compact": ROOT,
-    b"/etcdserverpb.Lease/LeaseGrant": LOG_IN,
-    b"/etcdserverpb.Lease/LeaseRevoke": LOG_IN,
-    b"/etcdserverpb.Lease/LeaseTimeToLive": LOG_IN,
-    b"/etcdserverpb.Lease/LeaseLeases": LOG_IN,
-    b"/etcdserverpb.Cluster/MemberAdd": ROOT,
-    b"/etcdserverpb.Cluster/MemberRemove": ROOT,
-    b"/etcdserverpb.Cluster/MemberUpdate": ROOT,
-    b"/etcdserverpb.Cluster/MemberPromote": ROOT,
-    b"/etcdserverpb.Cluster/MemberList": LOG_IN,
-    b"/etcdserverpb.Maintenance/Status": LOG_IN,
-    b"/etcdserverpb.Maintenance/Defragment": ROOT_UNTRANSLATED,
-    b"/etcdserverpb.Maintenance/Hash": ROOT_UNTRANSLATED,
-    b"/etcdserverpb.Maintenance/HashKV": ROOT_UNTRANSLATED,
-    b"/etcdserverpb.Maintenance/Snapshot": ROOT_UNTRANSLATED,
-    b"/etcdserverpb.Maintenance/MoveLeader": ROOT,
-    b"/etcdserverpb.Maintenance/Downgrade": ROOT,
-    b"/etcdkit.Traffic/Top": LOG_IN,
-}
 UNTRANSLATED: Final[dict[type[EtcdError], str]] = {
     UserEmpty: "auth: user name is empty",
     UserNotFound: "auth: user not found",
     PermissionDenied: "auth: permission denied",
     InvalidAuthToken: "auth: invalid auth token",
 }
-# Must work without a token.
-AUTHENTICATE_PATH: Final = b"/etcdserverpb.Auth/Authenticate"
 
 Handler = Callable[[Call], Any]
 
@@ -102,18 +70,18 @@ class AuthInterceptor:
         return self._auth.is_enabled
 
     def guard_unary(self, path: bytes, handler: Handler) -> Handler:
-        if not _needs_user(path):
+        rule = RPC_BY_PATH[path].permission
+        if rule in (OPEN, INNER):
             return handler
-        rule = RULES.get(path, 0)
-        if path == ALARM_PATH:
+        if rule == ROOT_TO_WRITE:
             return lambda call: self._handle(_alarm_rule(call), handler, call)
         return lambda call: self._handle(rule, handler, call)
 
     def guard_stream(self, path: bytes, handler: Handler) -> Handler:
         """Wrap a stream's handler. Watch and LeaseKeepAlive check each request themselves, once the token is known."""
-        if not _needs_user(path):
+        rule = RPC_BY_PATH[path].permission
+        if rule in (OPEN, INNER):
             return handler
-        rule = RULES.get(path, 0)
         return lambda call: self._open_stream(rule, handler, call)
 
     def _is_ahead(self, call: Call) -> bool:
@@ -137,7 +105,7 @@ class AuthInterceptor:
 
     def _handle_now(self, rule: int, handler: Handler, call: Call, auth_info: AuthInfo) -> None:
         call.user = auth_info
-        if rule:
+        if rule != BY_STATE:
             try:
                 self._check(rule, auth_info)
             except EtcdError as error:
@@ -157,7 +125,7 @@ class AuthInterceptor:
         stream.open()
 
     def _open_stream_now(self, rule: int, handler: Handler, call: Call) -> Any:
-        if rule:
+        if rule != BY_STATE:
             self._check(rule, self._authenticator.identify(call))
         return handler(call)
 
@@ -180,10 +148,6 @@ def check_valid(auth_info: AuthInfo) -> None:
     """Raise InvalidAuthToken if the call's token is not valid."""
     if not auth_info.is_valid:
         raise InvalidAuthToken
-
-
-def _needs_user(path: bytes) -> bool:
-    return path.startswith((b"/etcdserverpb.", b"/etcdkit.")) and path != AUTHENTICATE_PATH
 
 
 def _alarm_rule(call: Call) -> int:

@@ -8,7 +8,7 @@
     failed                 no method any more: the state in memory may be ahead of the log
 
 These states are rare or not used by all clusters, so the interceptors are installed only while they are needed:
-`refresh` installs and removes them, `shut` replaces all handlers. That of `api.traffic` is always there, before them.
+`refresh` installs and removes them, `shut` replaces all handlers. That of `traffic` is always there, before them.
 
 Upstream: api/v3rpc/interceptor.go.
 """
@@ -16,23 +16,19 @@ Upstream: api/v3rpc/interceptor.go.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Any
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.api.traffic.top import TOP_PATH
-from etcdkit.api.traffic.v3 import TrafficInterceptor
 from etcdkit.api.v3.interceptors.auth import AuthInterceptor
+from etcdkit.api.v3.interceptors.traffic import TrafficInterceptor
 from etcdkit.base.errors import NoLeader, NotCapable, NotSupportedForLearner, Stopped
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.rpc_table import RPC_BY_PATH
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay
 from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
-
-RANGE_PATH: Final = b"/etcdserverpb.KV/Range"
-STATUS_PATH: Final = b"/etcdserverpb.Maintenance/Status"
-SNAPSHOT_PATH: Final = b"/etcdserverpb.Maintenance/Snapshot"
 
 Handler = Callable[[Call], Any]
 
@@ -57,7 +53,7 @@ class Interceptors:
         self._open: dict[bytes, Handler] = {path: method.handler for path, method in methods.items()}
         self._traffic = traffic
         for path, method in methods.items():
-            method.handler = self._observe(path, method, method.handler)
+            method.handler = self._observe(path, method.handler)
         self._unguarded = {path: method.handler for path, method in methods.items()}
         self._guards = (False, False)  # for the member's state, for authentication
         self._is_shut = False
@@ -79,7 +75,7 @@ class Interceptors:
                 handler = self._guard_by_user(path, method, handler)
             if has_fault:
                 handler = self._guard(path, method, handler)
-            method.handler = self._observe(path, method, handler) if any(guards) else self._unguarded[path]
+            method.handler = self._observe(path, handler) if any(guards) else self._unguarded[path]
 
     def shut(self) -> None:
         """The member has failed: from now on every call gets the error that it has stopped."""
@@ -87,8 +83,8 @@ class Interceptors:
         for method in self._methods.values():
             method.handler = _refuse_stream if isinstance(method, StreamMethod) else _refuse
 
-    def _observe(self, path: bytes, method: UnaryMethod | StreamMethod, handler: Handler) -> Handler:
-        return handler if self._traffic is None else self._traffic.wrap(path, isinstance(method, StreamMethod), handler)
+    def _observe(self, path: bytes, handler: Handler) -> Handler:
+        return handler if self._traffic is None else self._traffic.wrap(path, handler)
 
     def _guard_by_user(self, path: bytes, method: UnaryMethod | StreamMethod, handler: Handler) -> Handler:
         assert self._auth is not None
@@ -113,7 +109,7 @@ class Interceptors:
     def _open_stream(self, path: bytes, handler: Handler, call: Call) -> Any:
         if self._is_replaying:
             raise NotCapable(code=self._not_capable_code)
-        if self._raft.is_learner and path != SNAPSHOT_PATH:
+        if self._raft.is_learner and not _is_for_learners(path, call):
             raise NotSupportedForLearner(code=self._not_capable_code)
         return handler(call)  # streams check for a leader themselves, also later
 
@@ -127,10 +123,9 @@ def _refuse_stream(call: Call) -> Any:
 
 
 def _is_for_learners(path: bytes, call: Call) -> bool:
-    if path in (STATUS_PATH, TOP_PATH):
-        return True
-    if path != RANGE_PATH:
-        return False
+    spec = RPC_BY_PATH[path]
+    if spec.name != "KV/Range":
+        return spec.is_for_learners
     try:
         return bool(rpc_pb2.RangeRequest.FromString(call.message).serializable)
     except DecodeError:

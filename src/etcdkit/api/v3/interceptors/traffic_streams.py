@@ -5,12 +5,12 @@ Their streams are not wrapped, so events cost nothing here, and are not counted.
 
 from __future__ import annotations
 
-from etcdkit.api.traffic.v3 import ObservedCall, TrafficInterceptor
-from etcdkit.api.traffic.v3_fields import MethodFacts
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission, show_reason
+from etcdkit.api.v3.interceptors.traffic import ObservedCall, TrafficInterceptor
+from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts
 from etcdkit.base.errors import EtcdError, RequestTooManyRequests
-from etcdkit.client.rpc.method import LEASE_KEEP_ALIVE_PATH, WATCH_PATH
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.transport.grpc.call import Call
 
 
@@ -21,13 +21,14 @@ class ObservedPermission:
         self._interceptor = interceptor
         self._traffic = interceptor.traffic
         self._permission = permission
-        self._watch = MethodFacts(WATCH_PATH)
-        self._renewal = MethodFacts(LEASE_KEEP_ALIVE_PATH)
+        self._watch = MethodFacts(RPC_BY_NAME["Watch/Watch"])
+        self._renewal = MethodFacts(RPC_BY_NAME["Lease/LeaseKeepAlive"])
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
         observed = ObservedCall(self._interceptor, self._watch, call, self._traffic.sampler.take_weight())
+        request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=key, range_end=range_end))
         try:
-            if not observed.maybe_admit(rpc_pb2.WatchCreateRequest(key=key, range_end=range_end).SerializeToString()):
+            if not observed.maybe_admit(request.SerializeToString()):
                 raise RequestTooManyRequests
             self._permission.check_range(call, key, range_end)
         except EtcdError as error:

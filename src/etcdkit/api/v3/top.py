@@ -20,7 +20,6 @@ from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
 from etcdkit.transport.grpc.call import Call
 
-TOP_PATH: Final = b"/etcdkit.Traffic/Top"
 DEPTH_DEFAULT: Final = 2
 LIMIT_DEFAULT: Final = 10
 # A full table keeps at least so many of its largest rows.

@@ -14,26 +14,25 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from etcdkit.api.gateway.origin import HttpOrigin
 from etcdkit.api.traffic.audit import AuditLog
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.api.traffic.v3_fields import READ, MethodFacts
-from etcdkit.api.traffic.v3_results import find_result, show_error
-from etcdkit.api.traffic.v3_txn import show_ops
-from etcdkit.api.traffic.v3_wire import find_revision
 from etcdkit.api.traffic.visit import DONE, UNCERTAIN, Visit
 from etcdkit.api.v3.interceptors.authentication import Authenticator
-from etcdkit.api.v3.local import LocalCall
+from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts
+from etcdkit.api.v3.interceptors.traffic_results import find_result, show_error
+from etcdkit.api.v3.interceptors.traffic_txn import show_ops
+from etcdkit.api.v3.interceptors.traffic_wire import find_revision
+from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.base.errors import CANCELED, INTERNAL, EtcdError, RequestTooManyRequests
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.rpc_table import BIDI_STREAM, READ, RPC_BY_PATH, UNARY, RpcSpec
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 Handler = Callable[[Call], Any]
 
-UNOBSERVED: Final = (b"/etcdserverpb.Watch/", b"/etcdserverpb.Lease/LeaseKeepAlive", b"/grpc.health.")
 # The requests of `etcdctl endpoint health` and `endpoint status`, and renewals; None stands for any message.
 EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
     "KV/Range": tuple(
@@ -55,11 +54,12 @@ class TrafficInterceptor:
         self._auth = auth
         self._authenticator = authenticator
 
-    def wrap(self, path: bytes, is_stream: bool, handler: Handler) -> Handler:
-        if path.startswith(UNOBSERVED):
+    def wrap(self, path: bytes, handler: Handler) -> Handler:
+        spec = RPC_BY_PATH[path]
+        if spec.form == BIDI_STREAM or spec.service == "Health":
             return handler
-        method = ObservedMethod(self, path, handler)
-        return method.open_stream if is_stream else method.handle
+        method = ObservedMethod(self, spec, handler)
+        return method.handle if spec.form == UNARY else method.open_stream
 
     def find_username(self, call: Call) -> bytes:
         found = self._authenticator.find(call) if self._auth.is_enabled else None
@@ -69,11 +69,11 @@ class TrafficInterceptor:
 class ObservedMethod:
     """One method with its handler. Performance-critical."""
 
-    def __init__(self, interceptor: TrafficInterceptor, path: bytes, handler: Handler) -> None:
+    def __init__(self, interceptor: TrafficInterceptor, spec: RpcSpec, handler: Handler) -> None:
         self._interceptor = interceptor
         self._sampler = interceptor.traffic.sampler
         self._sees_all = interceptor.traffic.sees_all
-        self._facts = MethodFacts(path)
+        self._facts = MethodFacts(spec)
         self._handler = handler
 
     def handle(self, call: Call) -> None:
@@ -133,11 +133,8 @@ class ObservedCall(Visit):
         origin = call.origin
         if isinstance(origin, ObservedCall):
             self.api, self.certificate, self._outer, self.weight = origin.api, origin.certificate, origin.method, 0
-        elif isinstance(origin, HttpOrigin):
-            self.api, self.certificate = "gateway", (origin.common_name or "").encode()
-        else:
-            # `MemberCalls` is not imported: the dashboard is loaded only when it is needed.
-            self.api, self.certificate = "dashboard", (getattr(origin, "common_name", None) or "").encode()
+        elif isinstance(origin, WebOrigin):
+            self.api, self.certificate = origin.api, (origin.common_name or "").encode()
 
     def maybe_admit(self, message: bytes) -> bool:
         """Count the request, and return whether it is within its client's limits."""

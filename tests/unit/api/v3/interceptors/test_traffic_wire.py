@@ -1,7 +1,7 @@
 """What is read from bytes is what protobuf reads."""
 
-from etcdkit.api.traffic.v3_wire import find_revision
 from etcdkit.api.v3.header import HeaderEncoder
+from etcdkit.api.v3.interceptors.traffic_wire import find_revision
 
 
 def test_revisions():
