@@ -20,7 +20,7 @@ Upstream: server/etcdserver/bootstrap.go, raft.go (startNode, restartNode).
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
@@ -58,11 +58,13 @@ class Identity:
     )
     is_new_cluster: bool = True  # False: this member joined an existing cluster; an empty log waits for its leader.
     joined_version: str = ""  # On a restart: the version with which it joined, if that is known.
+    cluster_id: int = 0  # Of a new cluster, if its founders have chosen one; 0: it follows from the flags.
 
     def new_cluster(self) -> NewCluster:
         """Return the new cluster that these settings describe."""
         members = self.initial_cluster or {self.name: self.initial_advertise_peer_urls}
-        return plan_new_cluster(members, self.name, self.initial_cluster_token)
+        planned = plan_new_cluster(members, self.name, self.initial_cluster_token)
+        return replace(planned, cluster_id=self.cluster_id or planned.cluster_id)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,6 +8,7 @@ Implements `transport.peer.Receiver`.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable, Sequence
 
@@ -43,6 +44,8 @@ class Peers:
         self._on_removed = on_removed
         self._log = log
         self._known: dict[int, Sequence[str]] = {}
+        # The peer URLs of a caller from another cluster. One is enough: callers dial again and again.
+        self.foreign_calls: asyncio.Queue[Sequence[str]] = asyncio.Queue(maxsize=1)
         self.network = connect(self)
         self.newer = NewerMembers(membership, member_id, self.network.server_version)
 
@@ -89,6 +92,10 @@ class Peers:
     def on_removed_here(self) -> None:
         """Another member says that this one was removed."""
         self._on_removed()
+
+    def on_foreign_call(self, peer_urls: Sequence[str]) -> None:
+        if not self.foreign_calls.full():
+            self.foreign_calls.put_nowait(peer_urls)
 
     async def receive_snapshot(self, message: Message, path: str) -> None:
         """Give the message to raft, which decides whether to install it. The installer finds the file by its index."""

@@ -6,6 +6,7 @@ member, is addressed to this one and of a type that is sent over the network, an
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Protocol
 
 from etcdkit.pb.raft_values import Message
@@ -32,6 +33,9 @@ class Receiver(Protocol):
 
     def on_removed_here(self) -> None:
         """A peer reports that this member was removed from the cluster: it must stop. May be called more than once."""
+
+    def on_foreign_call(self, peer_urls: Sequence[str]) -> None:
+        """A member of another cluster has called this one, and was refused. `peer_urls` are what it claims."""
 
     async def receive_snapshot(self, message: Message, path: str) -> None:
         """Give raft a MsgSnap whose database file is at `path`, complete and synced.

@@ -103,6 +103,8 @@ class PeerServer:
         theirs = request.headers.get("x-etcd-cluster-id", "")
         if theirs != format_id(self.world.identity.cluster_id):
             self._log("request cluster ID mismatch", request, remote_peer_cluster_id=theirs)
+            if urls := request.headers.get("x-peerurls", ""):
+                self.world.receiver.on_foreign_call(urls.split(","))
             return "cluster ID mismatch"
         return ""
 

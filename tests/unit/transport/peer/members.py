@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import random
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -64,6 +64,7 @@ class Recorder:
         self.snapshots: list[tuple[Message, str]] = []
         self.removed: set[int] = set()
         self.removed_here = 0
+        self.foreign_calls: list[Sequence[str]] = []
         self.refuses_snapshots = ""
 
     def receive(self, message: Message) -> None:
@@ -80,6 +81,9 @@ class Recorder:
 
     def on_removed_here(self) -> None:
         self.removed_here += 1
+
+    def on_foreign_call(self, peer_urls: Sequence[str]) -> None:
+        self.foreign_calls.append(peer_urls)
 
     async def receive_snapshot(self, message: Message, path: str) -> None:
         if self.refuses_snapshots:
