@@ -14,6 +14,7 @@ from typing import Final, NoReturn
 INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
 # The modules that the extra `server` in pyproject.toml brings.
 SERVER_LIBRARIES: Final = (
+    "OpenSSL",
     "bcrypt",
     "cryptography",
     "dns",
