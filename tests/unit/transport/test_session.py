@@ -607,3 +607,64 @@ def test_sweep_drops_a_reader_that_stalls_with_much_queued() -> None:
     assert pair.server_endpoint.sweep(now, **limits, **keepalive) == 0
     assert pair.server_endpoint.sweep(now + 59, **limits, **keepalive) == 0
     assert pair.server_endpoint.sweep(now + 61, **limits, **keepalive) == 1
+
+
+@pytest.mark.parametrize("limits", [{"streams_max": 100}, {"streams_announced": 100}])
+def test_calls_above_the_limit_of_streams_wait_and_are_served(limits):
+    waiting = []
+    pair = Pair(unary=waiting.append, **limits)
+    calls = [pair.start(b"x") for _ in range(6000)]  # libnghttp2 after 1.70 queues 5,000 frames by default
+    pair.exchange()
+    while waiting:
+        assert len(waiting) == 100
+        while waiting:
+            waiting.pop().respond(b"served")
+        pair.exchange()
+
+    assert {call.message for call in calls} == {b"served"}
+
+
+def test_a_cancelled_call_frees_its_stream_although_its_handler_still_runs():
+    waiting = []
+    pair = Pair(unary=waiting.append, streams_announced=1)
+    for _ in range(600):
+        call = pair.start(b"x")
+        pair.exchange()
+        call.reset()
+        pair.exchange()
+
+    assert (len(waiting), pair.server.alive) == (600, True)
+
+
+def test_a_call_that_waits_for_a_free_stream_ends_at_its_deadline_and_is_never_sent():
+    waiting, handler = [], Recorder()
+    pair = Pair(unary=waiting.append, streams_announced=1)
+    pair.start(b"first")
+    late = pair.start(b"late", handler=handler, deadline=h2.monotonic() + 10)
+    pair.start(b"last")
+    pair.exchange()
+
+    pair.client_endpoint.expire(h2.monotonic() + 11)
+    pair.exchange()
+    assert (late.expired, handler.told) == (True, ["close 7"])
+
+    del late
+    waiting.pop().respond(b"")
+    pair.exchange()
+    assert [call.message for call in waiting] == [b"last"]
+    pair.client.check_invariants()
+
+
+def test_responses_that_arrive_for_cancelled_calls_do_not_end_the_connection():
+    """libnghttp2 1.67 and 1.68 allow 1,000 such frames by default. LD_LIBRARY_PATH chooses the library."""
+    pair = Pair(unary=lambda call: call.respond(bytes(100_000)), client_limits={"stream_window_bytes": 1 << 20})
+    for _ in range(300):
+        call = pair.start(b"x")
+        pair.client_endpoint.flush()
+        pair.give(pair.to_server, pair.server)
+        call.reset()
+        pair.client_endpoint.flush()
+        pair.give(pair.to_client, pair.client)
+        pair.exchange()
+
+    assert len(pair.unary(b"x").message) == 100_000

@@ -37,7 +37,7 @@ class ServerLimits:
     """Limits of one connection. The defaults are etcd's where etcd has them."""
 
     message_bytes_max: int = REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES
-    # --max-concurrent-streams: only announced. At most 16,384 calls per connection run at once, whatever it says.
+    # --max-concurrent-streams: lowers the limit of 16,384 open calls. Clients learn the limit, and wait at it.
     streams_announced: int = 4_294_967_295
     # --grpc-keepalive-min-time; then --grpc-keepalive-interval and -timeout.
     ping_interval_seconds_min: float = 5.0

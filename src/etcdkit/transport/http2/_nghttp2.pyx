@@ -154,7 +154,7 @@ cdef enum:
 cdef uint64_t RESET_BURST = 1000
 cdef uint64_t RESET_RATE = 33
 # More than a connection has stream ids.
-cdef uint64_t RESETS_UNLIMITED = 4_000_000_000
+cdef uint64_t UNLIMITED = 4_000_000_000
 # grpc-go: pings allowed in excess of the policy before the connection is ended.
 cdef int PING_STRIKES_MAX = 2
 # grpc-go: without open streams, pings must be this far apart.

@@ -28,7 +28,8 @@ cdef int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, void 
     session.headers_at = 0
     if not session.endpoint.server or <int>frame.headers.cat != HCAT_REQUEST:
         return 0
-    if session.open_streams + session.zombies >= <long>session.endpoint.streams_max:
+    # A client cannot know which handlers of its cancelled calls still run, so these have a limit of their own.
+    if session.open_streams >= <long>session.endpoint.streams_announced or session.zombies >= <long>session.endpoint.streams_max:
         nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, REFUSED_STREAM)
         return 0
     call = session.new_stream(frame.hd.stream_id)
@@ -286,13 +287,19 @@ cdef int make_options() except -1:
         if nghttp2_option_new(&option) != 0:
             raise MemoryError
         nghttp2_option_set_no_auto_window_update(option, 1)
-        # nghttp2 keeps closed streams up to the announced number of streams, and that is 2^32 - 1.
+        # nghttp2 keeps closed streams up to the announced number of streams.
         nghttp2_option_set_no_closed_streams(option, 1)
         nghttp2_option_set_max_outbound_ack(option, 1000)
         nghttp2_option_set_max_settings(option, 32)
         nghttp2_option_set_max_continuations(option, 16)
         # nghttp2's own limit counts every reset, also those of answered streams. Session.reset_received takes its place.
-        nghttp2_option_set_stream_reset_rate_limit(option, RESETS_UNLIMITED, RESETS_UNLIMITED)
+        nghttp2_option_set_stream_reset_rate_limit(option, UNLIMITED, UNLIMITED)
+        # Newer versions count the data of cancelled calls as misbehaviour, and limit the frames that wait to be sent. Honest
+        # connections reach both limits. Session.glitch and Session.maybe_pause_reading take their place.
+        if <void *>nghttp2_option_set_glitch_rate_limit != NULL:
+            nghttp2_option_set_glitch_rate_limit(option, UNLIMITED, UNLIMITED)
+        if <void *>nghttp2_option_set_max_outbound_queue_size != NULL:
+            nghttp2_option_set_max_outbound_queue_size(option, UNLIMITED)
         # Needed so that frames of unknown types reach on_begin_frame.
         for kind in range(CONTINUATION + 1, 256):
             nghttp2_option_set_user_recv_extension_type(option, kind)

@@ -71,8 +71,8 @@ cdef class Endpoint:
                  size_t held_bytes_max=30 << 20,              # of the 64 MiB that one attacker may cost
                  size_t pending_bytes_max=32 << 20,
                  size_t queued_bytes_max=16 << 20,            # and the answer on top that exceeds it
-                 uint32_t streams_max=16384,                  # open streams and unfinished handlers: about 1 KiB each
-                 uint32_t streams_announced=4294967295,       # etcd announces this
+                 uint32_t streams_max=16384,                  # open streams, about 1 KiB each; as many handlers of closed ones
+                 uint32_t streams_announced=4294967295,       # a lower limit of open streams
                  size_t header_list_bytes_max=65536,          # decoded, 32 bytes a field added, as RFC 9113 counts
                  double ping_interval_min=5.0, bint ping_without_stream=False,
                  double glitch_burst=500.0, double glitch_rate=50.0,
@@ -93,8 +93,8 @@ cdef class Endpoint:
         self.held_bytes_max = max(held_bytes_max, self.reserve_bytes_max + 2 * <size_t>connection_window_bytes)
         self.pending_bytes_max = pending_bytes_max
         self.queued_bytes_max = queued_bytes_max
-        self.streams_max = min(streams_max, streams_announced)
-        self.streams_announced = streams_announced
+        self.streams_max = streams_max
+        self.streams_announced = min(streams_max, streams_announced)
         self.header_list_bytes_max = header_list_bytes_max
         self.ping_interval_min = ping_interval_min
         self.ping_without_stream = ping_without_stream

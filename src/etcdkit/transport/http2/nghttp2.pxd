@@ -4,6 +4,11 @@ from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 
 
 cdef extern from "nghttp2/nghttp2.h":
+    """
+    /* Weak: NULL if the library that is loaded lacks them. It may be newer or older than the headers of the build. */
+    __attribute__((weak)) void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t, uint64_t);
+    __attribute__((weak)) void nghttp2_option_set_max_outbound_queue_size(nghttp2_option *, size_t);
+    """
     ctypedef struct nghttp2_session:
         pass
     ctypedef struct nghttp2_session_callbacks:
@@ -87,6 +92,8 @@ cdef extern from "nghttp2/nghttp2.h":
     void nghttp2_option_set_max_outbound_ack(nghttp2_option *, size_t)
     void nghttp2_option_set_max_settings(nghttp2_option *, size_t)
     void nghttp2_option_set_stream_reset_rate_limit(nghttp2_option *, uint64_t, uint64_t)
+    void nghttp2_option_set_glitch_rate_limit(nghttp2_option *, uint64_t, uint64_t)
+    void nghttp2_option_set_max_outbound_queue_size(nghttp2_option *, size_t)
     void nghttp2_option_set_max_continuations(nghttp2_option *, size_t)
     void nghttp2_option_set_peer_max_concurrent_streams(nghttp2_option *, uint32_t)
 

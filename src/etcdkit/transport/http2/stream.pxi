@@ -82,6 +82,10 @@ cdef class Stream:
             return
         self.closed = True
         nghttp2_submit_rst_stream(self.session.h2, 0, self.id, error)
+        # A request that waits for a free stream ends now: nghttp2 would drop it only when its turn comes.
+        if not self.session.endpoint.server and nghttp2_session_get_stream_user_data(self.session.h2, self.id) == NULL:
+            if nghttp2_session_set_stream_user_data(self.session.h2, self.id, NULL) == 0:
+                call_closed(self.session, self, REFUSED_STREAM)
         self.session.mark_dirty()
 
     # ---- bytes coming in (from the DATA callback)
