@@ -111,7 +111,7 @@ class SharedWatch:
         self._namespace = namespace
         self._cache = cache
         self._owner = owner
-        self._reached = 0  # The newest revision that a member has reported.
+        self.reached = 0  # The newest revision that a member has reported. It goes back after a restore.
         self.is_live = False  # It sends current events, or will in a moment; otherwise it still replays history.
         self.has_ended = False
         self._was_answered = False  # By the current member.
@@ -121,7 +121,7 @@ class SharedWatch:
     @property
     def is_current(self) -> bool:
         """Return whether a watch that starts now can join. It cannot if the shared one starts at a later revision."""
-        return self.is_live and self.seen is not None and self.seen <= self._reached
+        return self.is_live and self.seen is not None and self.seen <= self.reached
 
     def is_before(self, start_revision: int) -> bool:
         """Return whether a watch with this start revision can join: it misses no event, and need not wait long."""
@@ -133,7 +133,7 @@ class SharedWatch:
         header = rpc.ResponseHeader()
         if self.created is not None:
             header.CopyFrom(self.created.header)
-            header.revision = revision or self._reached
+            header.revision = revision or self.reached
         return header
 
     async def ask_progress(self) -> rpc.ResponseHeader | None:
@@ -202,7 +202,7 @@ class SharedWatch:
 
     def _pass_on(self, response: rpc.WatchResponse, message: bytes) -> None:
         self._was_answered = True
-        self._reached = max(self._reached, response.header.revision)
+        self.reached = max(self.reached, response.header.revision)
         if response.created:
             if self.seen is None:
                 self.seen = response.header.revision
@@ -230,7 +230,7 @@ class SharedWatch:
             self._cache.invalidate(event.kv.key)
         first = response.events[0].kv.mod_revision
         self.seen = response.events[-1].kv.mod_revision
-        self.is_live |= self.seen == response.header.revision
+        self.is_live |= self.seen >= self.reached
         for receiver in list(self.receivers):
             if receiver.position < first:
                 receiver.receive(message)

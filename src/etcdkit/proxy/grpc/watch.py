@@ -5,7 +5,8 @@
 Which shared watch a client's watch joins
   * With a start revision: one that has not passed it, and is not still replaying history. Otherwise it gets its own,
     which is merged into an earlier one as soon as it has received all events that the earlier one has.
-  * Without: any. It starts at the revision of a linearizable read, so that completed writes are not reported as new.
+  * Without: any that is not ahead of the cluster, as after a restore. It starts at the revision of a linearizable read,
+    so that completed writes are not reported as new.
   * The member has checked permissions when it created the shared watch, and they may have changed since. So a new
     watch joins only after a read with the client's token: a user without read permission for the range cannot join.
 
@@ -318,7 +319,11 @@ class WatchProxy:
                 return
 
     async def _join_if_permitted(self, watch: ProxiedWatch) -> None:
+        known = {shared: shared.reached for shared in self._shared.get(watch.terms.name, {})}
         header = await self._ask_header(watch.terms)
+        for each, reached in known.items():
+            if header is not None and header.revision < reached:  # The cluster was restored from a backup.
+                each.reached = header.revision
         if not watch.stream.has(watch):
             return  # The client has disconnected, or cancelled the watch.
         shared = self._find_shared(watch)

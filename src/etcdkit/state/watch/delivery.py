@@ -7,6 +7,9 @@ An outbox holds the responses since the caller last took them: those of one turn
 made: their watchers are detached and reported in `late`, to be synced on their own. If an outbox is empty, at least one
 watcher gets its response, however large it is, so every watcher advances. Bodies that join several events have a common
 limit, too: beyond it, watchers are synced on their own.
+
+The header of a response with events has a revision up to which the watcher then has all events, because clients resume
+after it. That is the current revision only once the watcher has caught up.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ class Delivery:
         self._cluster_id = cluster_id
         self._member_id = member_id
         self._fragment_bytes_max = fragment_bytes_max
-        self.revision = 0  # the revision in response headers
+        self.revision = 0  # the current revision
         self._get_term = get_term
         self._header = b""
         self._header_revision = self._header_term = -1  # Invariant: the values in _header.
@@ -58,8 +61,9 @@ class Delivery:
         self.events_sent = 0  # counted once per watcher
         self.late: list[tuple[Watcher, int]] = []  # detached watchers, with the first revision that they did not get
 
-    def header(self) -> bytes:
-        revision, term = self.revision, self._get_term()
+    def header(self, revision: int = 0) -> bytes:
+        """Return a header with `revision`, by default the current one."""
+        revision, term = revision or self.revision, self._get_term()
         if revision != self._header_revision or term != self._header_term:
             self._header = encode_header(self._cluster_id, self._member_id, revision, term)
             self._header_revision, self._header_term = revision, term
@@ -83,7 +87,8 @@ class Delivery:
 
     def deliver(self, changes: Sequence[Change], batch: Collection[Stream] | None) -> None:
         """Send `changes` to the attached watchers of the streams in `batch`; None: all streams that are not slow."""
-        head = self.header()
+        last = changes[-1].revision if changes else 0
+        head = self.header(last)
         joined_bytes = 0
         for watched, events in self._index.match(changes).items():
             # Copies, because watchers may be detached from the index during the loop.
@@ -98,20 +103,20 @@ class Delivery:
                     joined_bytes += sum([unit.size for unit in units])
                 if batch is None:
                     if len(units) == 1 and len(units[0].pieces) == 1:
-                        self._send_response(buckets, units, head)
+                        self._send_response(buckets, units, head, last)
                         continue
                     for stream, bucket in tuple(buckets.items()):
                         if not stream.is_slow:
-                            self._send(stream, bucket, units, head)
+                            self._send(stream, bucket, units, last)
                 elif len(batch) <= len(buckets):
                     for stream in batch:
                         found = buckets.get(stream)
                         if found is not None:
-                            self._send(stream, found, units, head)
+                            self._send(stream, found, units, last)
                 else:
                     for stream, bucket in tuple(buckets.items()):
                         if stream in batch:
-                            self._send(stream, bucket, units, head)
+                            self._send(stream, bucket, units, last)
 
     def begin_large(self, revision: int) -> LargeRevision:
         return LargeRevision(
@@ -141,7 +146,7 @@ class Delivery:
             units = large.units((watched, bits))
             for stream, bucket in tuple(buckets.items()):
                 if stream in batch:
-                    self._send(stream, bucket, units, self.header())
+                    self._send(stream, bucket, units, revision)
 
     def _defer(self, buckets: dict[Stream, Bucket], first_revision: int, batch: Collection[Stream] | None) -> None:
         """Detach the watchers that would get these events now: they are synced on their own."""
@@ -156,7 +161,7 @@ class Delivery:
         watcher.had_events = True
         self.late.append((watcher, first_revision))
 
-    def _send_response(self, buckets: dict[Stream, Bucket], units: list[Unit], head: bytes) -> None:
+    def _send_response(self, buckets: dict[Stream, Bucket], units: list[Unit], head: bytes, last: int) -> None:
         """Send one unit of one piece to all streams that are not slow: nearly all deliveries are of this kind."""
         unit = units[0]
         size, count, tail = unit.size, unit.event_count, unit.pieces[0]
@@ -167,7 +172,7 @@ class Delivery:
             watchers = len(bucket.watchers)
             outbox_bytes = stream.outbox_bytes + size * watchers
             if outbox_bytes > OUTBOX_BYTES_MAX:
-                self._send_what_fits(stream, bucket, units, head)
+                self._send_what_fits(stream, bucket, units, last)
                 continue
             bucket.had_events = True
             outbox = stream.outbox
@@ -178,11 +183,16 @@ class Delivery:
             for run in bucket.known_runs or bucket.runs():
                 outbox.append(Fanout(head, run, tail))
 
-    def _send(self, stream: Stream, bucket: Bucket, units: list[Unit], head: bytes) -> None:
-        for index, unit in enumerate(units):
+    def _with_headers(self, units: list[Unit], last: int) -> Iterator[tuple[Unit, bytes]]:
+        """Yield each unit with its header. Together they have all events up to the revision `last`."""
+        for following, unit in enumerate(units, 1):
+            yield unit, self.header(units[following].first_revision - 1 if following < len(units) else last)
+
+    def _send(self, stream: Stream, bucket: Bucket, units: list[Unit], last: int) -> None:
+        for index, (unit, head) in enumerate(self._with_headers(units, last)):
             size = unit.size * len(bucket.watchers)
             if stream.outbox_bytes + size > OUTBOX_BYTES_MAX:
-                self._send_what_fits(stream, bucket, units[index:], head)
+                self._send_what_fits(stream, bucket, units[index:], last)
                 return
             bucket.had_events = True
             outbox = stream.outbox
@@ -194,9 +204,9 @@ class Delivery:
                 for run in bucket.runs():
                     outbox.append(Fanout(head, run, tail))
 
-    def _send_what_fits(self, stream: Stream, bucket: Bucket, units: list[Unit], head: bytes) -> None:
+    def _send_what_fits(self, stream: Stream, bucket: Bucket, units: list[Unit], last: int) -> None:
         bucket.had_events = True
-        for unit in units:
+        for unit, head in self._with_headers(units, last):
             room = max(OUTBOX_BYTES_MAX - stream.outbox_bytes, 0) // unit.size
             if stream.outbox_bytes == 0:
                 room = max(room, 1)
@@ -210,12 +220,11 @@ class Delivery:
             stream.outbox_bytes += unit.size * len(bucket.watchers)
             self.events_sent += unit.event_count * len(bucket.watchers)
 
-    def send_to(self, watcher: Watcher, units: list[Unit]) -> Unit | None:
+    def send_to(self, watcher: Watcher, units: list[Unit], last: int) -> Unit | None:
         """Send `units` to one watcher while its stream's outbox has room; return the first unit that was not sent."""
         stream = watcher.stream
-        head = self.header()
         run = (watcher.id_field,)
-        for unit in units:
+        for unit, head in self._with_headers(units, last):
             if stream.outbox_bytes >= OUTBOX_BYTES_HIGH:
                 return unit
             watcher.had_events = True

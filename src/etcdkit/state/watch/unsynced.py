@@ -199,7 +199,7 @@ class UnsyncedWatchers:
             for watcher in members:
                 group = (watcher.key, watcher.range_end, watcher.bits)
                 if watcher.state == UNSYNCED and not watcher.stream.is_blocked and group not in large.postponed:
-                    if self._delivery.send_to(watcher, large.units(group)) is None:
+                    if self._delivery.send_to(watcher, large.units(group), revision) is None:
                         watcher.cursor = revision + 1
         self._watchers.extend(members)
 
@@ -309,7 +309,7 @@ class UnsyncedWatchers:
                 events = by_key.select(watcher.key, watcher.range_end, watcher.cursor)
                 units = made[what] = self._delivery.encode(events, watcher.bits)
             before = watcher.stream.outbox_bytes
-            rest = self._delivery.send_to(watcher, units)
+            rest = self._delivery.send_to(watcher, units, last)
             put_bytes += watcher.stream.outbox_bytes - before
             watcher.cursor = last + 1 if rest is None else rest.first_revision
             if watcher.cursor > self._delivery.revision:

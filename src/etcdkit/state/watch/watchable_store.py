@@ -11,7 +11,8 @@ etcd's guarantees for a watcher
   * Ordered, unique, reliable: events by revision, each exactly once.
   * Atomic: the events of one revision come in one response, unless the watcher asked for fragments.
   * Resumable: it may begin at any revision that is not compacted.
-  * Bookmarkable: after a progress response with revision R, no event at or below R follows.
+  * Bookmarkable: after a progress response with revision R, no event at or below R follows. Here that also holds
+    after events with a header of revision R.
 
 Speed: a change costs a look-up; a response body is encoded once for all watchers with the same keys and options; all
 such watchers of one stream get it as one `Fanout`. Memory: outboxes are bounded, and a slow stream costs only a number

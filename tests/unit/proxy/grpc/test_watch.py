@@ -433,3 +433,36 @@ def test_progress_is_answered_if_a_watch_ends_in_the_turn_after_the_request():
         assert [each.watch_id for each in await client.read(2)] == [0, -1]
 
     play(scenario)
+
+
+def test_after_a_restore_new_watches_do_not_join_one_that_waits_for_a_later_revision():
+    async def scenario(member, proxy):
+        old, first, second = Client(proxy), Client(proxy), Client(proxy)
+        old.create()
+        (await confirmed(member)).send(events(100))
+        await old.read(2)
+
+        first.create()  # The member is at revision 5 again.
+        stream = await confirmed(member, 1)
+        assert (await first.read())[0].header.revision == 5
+        second.create()
+        assert (await second.read())[0].header.revision == 5
+        stream.send(events(6))
+        assert revisions(await first.read()) == revisions(await second.read()) == [6]
+        assert len(member.streams) == 2
+
+    play(scenario)
+
+
+def test_a_watch_does_not_join_one_that_has_only_a_part_of_a_long_history():
+    async def scenario(member, proxy):
+        member.revision = 5000
+        replaying = Client(proxy)
+        replaying.create(2)
+        (await confirmed(member)).send(events(2, 3))
+        await replaying.read(2)
+
+        Client(proxy).create()
+        await until(lambda: len(member.streams) == 2)
+
+    play(scenario)

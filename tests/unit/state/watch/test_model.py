@@ -205,7 +205,7 @@ class Model:
             self._check_event(watch, event)
         watch.fragments += [(event.kv.mod_revision, event.kv.key) for event in response.events]
         if not response.fragment:
-            self._check_whole(watch)
+            self._check_whole(watch, response.header.revision)
 
     def _check_event(self, watch: ModelWatch, event: kv_pb2.Event) -> None:
         store, revision = self.harness.store, event.kv.mod_revision
@@ -218,14 +218,15 @@ class Model:
         elif watch.request.prev_kv and previous is not None:
             assert revision - 1 < store.compact_revision
 
-    def _check_whole(self, watch: ModelWatch) -> None:
+    def _check_whole(self, watch: ModelWatch, revision: int) -> None:
         """The response, or the last of its fragments, goes on where the watcher stood and ends with a revision."""
         watch.heard += watch.fragments
         watch.fragments = []
         due = watch.due(self.harness.store)
         assert watch.heard == due[: len(watch.heard)]
         if len(due) > len(watch.heard):
-            assert due[len(watch.heard)][0] > watch.heard[-1][0]
+            assert due[len(watch.heard)][0] > revision, "a client that resumes after the header would miss events"
+        assert revision >= watch.heard[-1][0]
 
     def _check_bookmark(self, stream: int, revision: int) -> None:
         self.bookmarks += 1

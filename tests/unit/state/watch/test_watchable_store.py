@@ -617,3 +617,16 @@ def test_large_values_reach_the_transport_without_a_copy() -> None:
 
         assert all(id(change.kv_bytes) in sent for change in changes)
         assert [(len(event.kv.value), len(event.prev_kv.value)) for event in events] == [(size, size)] * count
+
+
+def test_the_headers_of_a_catch_up_are_never_ahead_of_its_events():
+    harness = Harness()
+    for _ in range(100):
+        harness.store.put(b"a")
+    harness.store.put(b"other")
+    stream = harness.open()
+    harness.create(stream, start_revision=2)
+    harness.settle()
+
+    _, *responses = harness.hear(stream)
+    assert [(each.header.revision, each.events[-1].kv.mod_revision) for each in responses] == [(65, 65), (102, 101)]
