@@ -42,14 +42,14 @@ class KvProxy:
         if is_serializable and (cached := self._cache.find(name)) is not None:
             return cached
         request.serializable = is_serializable
-        entry = self._cache.begin(name, request.key, request.range_end)
+        read = self._cache.begin(name, request.key, request.range_end)
         answer: bytes | None = None
         try:
             self._namespace.add_to_range(request)
             answer = await self._ask(call, request, rpc.RangeResponse, is_repeatable=True)
             return answer
         finally:
-            self._cache.finish(entry, answer)
+            self._cache.finish(read, answer)
 
     async def put(self, call: Call) -> bytes:
         request = parse(rpc.PutRequest, call.message)

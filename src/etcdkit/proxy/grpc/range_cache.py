@@ -4,6 +4,7 @@ Rules
   * A response is used for CACHE_SECONDS_MAX at most, and only for the same token.
   * A write through this proxy, or a watched event, removes every response that it may have changed, before the client
     is answered. A read that was in progress at that time is not stored: it may be older than the write.
+  * Equal reads that overlap share one entry. It keeps the response of the latest read that has one.
 
 etcd keeps responses until a write through the same proxy changes them, and gives them to clients with any token.
 Upstream: server/proxy/grpcproxy/cache.
@@ -29,9 +30,9 @@ Name = tuple[bytes, bytes]
 
 
 class CachedRange:
-    """One read, and its response once that has arrived."""
+    """Equal reads, and their response once one has arrived."""
 
-    __slots__ = ("name", "key", "end", "answer", "expires_at")
+    __slots__ = ("name", "key", "end", "answer", "expires_at", "begun", "answered")
 
     def __init__(self, name: Name, key: bytes, end: bytes) -> None:
         self.name = name
@@ -39,6 +40,8 @@ class CachedRange:
         self.end = end
         self.answer: bytes | None = None
         self.expires_at = 0.0
+        self.begun = 0  # The number of the latest read.
+        self.answered = 0  # The number of the read that gave `answer`.
 
 
 class RangeCache:
@@ -63,27 +66,28 @@ class RangeCache:
         self.misses += 1
         return None
 
-    def begin(self, name: Name, key: bytes, end: bytes) -> CachedRange:
+    def begin(self, name: Name, key: bytes, end: bytes) -> tuple[CachedRange, int]:
         """Call this before a read is sent; `finish` stores the response unless a write came in between."""
-        if (before := self._entries.get(name)) is not None:
-            self._remove(before)
-        elif len(self._entries) >= ENTRIES_MAX:
+        entry = self._entries.pop(name, None) or CachedRange(name, key, end)
+        if len(self._entries) >= ENTRIES_MAX:
             self._remove(next(iter(self._entries.values())))
-        entry = self._entries[name] = CachedRange(name, key, end)
+        self._entries[name] = entry
+        entry.begun += 1
         if end:
             self._ranges[entry] = None
         else:
             self._single[key][entry] = None
-        return entry
+        return entry, entry.begun
 
-    def finish(self, entry: CachedRange, answer: bytes | None) -> None:
+    def finish(self, read: tuple[CachedRange, int], answer: bytes | None) -> None:
         """Store the response of a read; None if it failed."""
-        if self._entries.get(entry.name) is not entry:
+        entry, number = read
+        if self._entries.get(entry.name) is not entry or number < entry.answered:
             return
         if answer is None or len(answer) > ANSWER_BYTES_MAX:
             self._remove(entry)
         else:
-            entry.answer = answer
+            entry.answer, entry.answered = answer, number
             entry.expires_at = self._get_time() + CACHE_SECONDS_MAX
 
     def invalidate(self, key: bytes, end: bytes = b"") -> None:

@@ -78,3 +78,26 @@ def test_it_is_bounded() -> None:
     assert cache.find((b"", b"0")) is None
     cache.clear()
     assert len(cache) == 0
+
+
+def test_equal_reads_that_overlap_fill_it_and_the_latest_one_counts():
+    cache = RangeCache(Clock())
+    first, second, third = (cache.begin(NAME, b"a", b"") for _ in range(3))
+
+    cache.finish(first, b"first")
+    assert cache.find(NAME) == b"first"
+    cache.finish(third, b"third")
+    cache.finish(second, b"second")
+    assert cache.find(NAME) == b"third"
+
+
+def test_a_read_from_before_a_write_does_not_fill_the_entry_of_a_later_one():
+    cache = RangeCache(Clock())
+    early = cache.begin(NAME, b"a", b"")
+    cache.invalidate(b"a")
+    late = cache.begin(NAME, b"a", b"")
+
+    cache.finish(early, b"old")
+    assert cache.find(NAME) is None
+    cache.finish(late, b"new")
+    assert cache.find(NAME) == b"new"
