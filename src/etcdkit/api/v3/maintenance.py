@@ -105,15 +105,14 @@ class MaintenanceApi:
     # -- the snapshot stream
 
     def snapshot(self, call: Call) -> StreamHandler:
-        return SnapshotStream(call, self._header, self._maintenance, self._tasks)
+        return SnapshotStream(call, self._maintenance, self._tasks)
 
 
 class SnapshotStream:
     """One download. The next blobs are read when the transport has room."""
 
-    def __init__(self, call: Call, header: HeaderEncoder, maintenance: Maintenance, tasks: TaskOwner) -> None:
+    def __init__(self, call: Call, maintenance: Maintenance, tasks: TaskOwner) -> None:
         self._call = call
-        self._header = header
         self._maintenance = maintenance
         self._tasks = tasks
         self._has_room = asyncio.Event()
@@ -142,7 +141,7 @@ class SnapshotStream:
                 if self._call.closed:
                     break
                 count += 1
-                has_room = self._call.write([self._header.encode(0), response.SerializeToString()])
+                has_room = self._call.write(response.SerializeToString())  # like etcd, no header
                 if not has_room and count % QUEUED_BLOBS == 0:
                     self._has_room.clear()
                     async with asyncio.timeout(STALL_SECONDS_MAX):

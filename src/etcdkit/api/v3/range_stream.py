@@ -132,9 +132,11 @@ class RangeStreamApi:
 def check_stream_request(request: RangeRequest) -> None:
     """Raise EtcdError if the request is invalid, or cannot be streamed."""
     check_range_request(request, checks_order=True)  # as the only version that has this method
-    in_order = request.sort_order == RangeRequest.NONE or (
-        request.sort_target == RangeRequest.KEY and request.sort_order == RangeRequest.ASCEND
-    )
+    if request.sort_target == RangeRequest.KEY:
+        in_order = request.sort_order != RangeRequest.DESCEND
+    else:
+        # Another target without an order means ascending. etcd accepts that, and sorts each message on its own.
+        in_order = request.sort_order == RangeRequest.NONE and (request.count_only or not request.range_end)
     if not in_order:
         raise EtcdError(SORT_TEXT, UNIMPLEMENTED)
     if (

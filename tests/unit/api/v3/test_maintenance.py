@@ -207,7 +207,7 @@ def test_a_snapshot_waits_for_room_and_ends_with_the_hash_of_all(tmp_path: Path)
             left = len(content)
             for response in blobs:
                 left -= len(response.blob)
-                assert (response.remaining_bytes, response.header.revision) == (left, 2)
+                assert (response.remaining_bytes, response.HasField("header")) == (left, False)
 
     run(scenario())
 

@@ -172,6 +172,7 @@ def test_what_needs_all_of_the_range_at_hand_is_refused() -> None:
     for request, text in (
         (RangeRequest(key=b"a", sort_order=RangeRequest.DESCEND), sort),
         (RangeRequest(key=b"a", sort_order=RangeRequest.ASCEND, sort_target=RangeRequest.MOD), sort),
+        (RangeRequest(key=b"a", range_end=b"b", sort_target=RangeRequest.VALUE), sort),
         (RangeRequest(key=b"a", min_mod_revision=1), filters),
         (RangeRequest(key=b"a", max_mod_revision=1), filters),
         (RangeRequest(key=b"a", min_create_revision=1), filters),
@@ -180,7 +181,7 @@ def test_what_needs_all_of_the_range_at_hand_is_refused() -> None:
         with pytest.raises(EtcdError) as refused:
             check_stream_request(request)
         assert (refused.value.code, refused.value.text) == (UNIMPLEMENTED, text)
-    check_stream_request(RangeRequest(key=b"a", sort_target=RangeRequest.VALUE))  # NONE: unsorted, whatever the target
+    check_stream_request(RangeRequest(key=b"a", sort_target=RangeRequest.VALUE))  # one key has no order
 
 
 def test_permissions(tmp_path: Path) -> None:
