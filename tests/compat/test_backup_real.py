@@ -11,7 +11,7 @@ from typing import Final
 
 import pytest
 
-from etcdkit.cli.etcdutl.archive.folder import list_archives
+from etcdkit.admin.archive.folder import list_archives
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import (

@@ -20,9 +20,9 @@ from typing import Final
 
 import pytest
 
-from etcdkit.cli.etcdutl.archive.contents import Contents
-from etcdkit.cli.etcdutl.archive.folder import Archive, list_archives
-from etcdkit.cli.etcdutl.archive.timeline import format_time, read_records
+from etcdkit.admin.archive.contents import Contents
+from etcdkit.admin.archive.folder import Archive, list_archives
+from etcdkit.admin.archive.timeline import format_time, read_records
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import Operation, delete_request, put_request
@@ -41,7 +41,7 @@ SEED: Final = 4711
 # The usual program, but it records a time as often as it can: the test does not wait for minutes.
 EXPORTER: Final = """
 import sys
-from etcdkit.cli.etcdctl.backup import follower
+from etcdkit.admin.backup import follower
 from etcdkit.cli.etcdctl.main import main
 follower.NOTE_SECONDS = 0.01
 sys.exit(main())

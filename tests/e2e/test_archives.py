@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.admin.archive.folder import archive_name, is_pending, list_archives
+from etcdkit.admin.archive.lineage import read_histories
+from etcdkit.admin.archive.timeline import format_time
+from etcdkit.admin.backup.saver import METRICS_NAME
 from etcdkit.cli.common.exits import Exit
-from etcdkit.cli.etcdctl.backup.saver import METRICS_NAME
-from etcdkit.cli.etcdutl.archive.folder import archive_name, is_pending, list_archives
-from etcdkit.cli.etcdutl.archive.lineage import read_histories
-from etcdkit.cli.etcdutl.archive.timeline import format_time
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdCluster, EtcdServer
@@ -24,7 +24,7 @@ from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.run import read_keys
 from tests.patience import PATIENCE_SECONDS
-from tests.unit.cli.etcdctl.backup.test_metrics import values_of
+from tests.unit.admin.backup.test_metrics import values_of
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,9 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from etcdkit.admin.doctor.checks import CHECKS
 from etcdkit.base.certificate_expiry import find_expiry, find_first_expiry
 from etcdkit.base.errors import NoSpace
-from etcdkit.cli.etcdctl.doctor.checks import CHECKS
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer

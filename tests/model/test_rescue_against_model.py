@@ -13,8 +13,8 @@ from random import Random
 
 import pytest
 
+from etcdkit.admin.rescue_report import report_of
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdutl.rescue_report import report_of
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue

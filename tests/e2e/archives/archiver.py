@@ -8,13 +8,13 @@ import resource
 import sys
 import threading
 
+from etcdkit.admin.backup import follower, save, saver
 from etcdkit.cli.etcdctl import main
-from etcdkit.cli.etcdctl.backup import follower, saver
-from etcdkit.cli.etcdctl.command import backup, snapshot
+from etcdkit.cli.etcdctl.command import snapshot
 from tests.patience import PATIENCE_SECONDS
 
 FORKS = multiprocessing.get_context("forkserver")
-FORKS.set_forkserver_preload([__name__, backup.__name__, snapshot.__name__])
+FORKS.set_forkserver_preload([__name__, save.__name__, snapshot.__name__])
 
 
 def limit_files(pid, size_bytes):

@@ -12,11 +12,11 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from etcdkit.admin.archive.folder import list_archives, parse_name
+from etcdkit.admin.archive.lineage import INDEX_NAME, read_histories
+from etcdkit.admin.archive.timeline import format_time
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl import main as etcdutl
-from etcdkit.cli.etcdutl.archive.folder import list_archives, parse_name
-from etcdkit.cli.etcdutl.archive.lineage import INDEX_NAME, read_histories
-from etcdkit.cli.etcdutl.archive.timeline import format_time
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import delete_request, put_request
 from etcdkit.pb import kv_pb2

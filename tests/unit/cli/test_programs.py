@@ -117,9 +117,9 @@ def test_other_missing_modules_are_bugs() -> None:
         advice_for(ModuleNotFoundError(name="etcdkit.nothing"))
 
 
-def test_all_commands_but_one_can_be_imported_with_protobuf_alone(run: Run) -> None:
+def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
     done = run(IMPORT_ALL)
-    assert done.stdout.split() == ["backup"], done.stderr
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
 @pytest.mark.slow

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.admin.errors import AdminError, ClusterRefused, DownloadError, FileError, InvalidDatabase
+
 OK: Final = 0
 ERROR: Final = 1
 BAD_CONNECTION: Final = 2
@@ -15,12 +17,23 @@ BAD_FEATURE: Final = 4
 INTERRUPTED: Final = 5
 IO: Final = 6
 BAD_ARGS: Final = 128
+# That of etcd's own tool if it cannot open a database: it panics.
+PANICKED: Final = 2
+
+_CODES: Final = {ClusterRefused: BAD_CONNECTION, DownloadError: INTERRUPTED, FileError: IO, InvalidDatabase: PANICKED}
 
 
-class Exit(Exception):
-    """End the program with `code`. A text is printed as `Error: text`; without one nothing more is printed."""
+class Exit(AdminError):
+    """End the program with `code`. A text is printed as `Error: text`; without one nothing more is printed.
+
+    A session raises it if it cannot make a client. `etcdkit.admin` handles that like a failure of its own.
+    """
 
     def __init__(self, code: int, text: str | None = None) -> None:
         super().__init__(text)
         self.code = code
         self.text = text
+
+
+def exit_of(error: AdminError) -> Exit:
+    return error if isinstance(error, Exit) else Exit(_CODES.get(type(error), ERROR), str(error))

@@ -15,8 +15,9 @@ import sys
 from importlib import import_module
 from typing import Final, NoReturn, Protocol, cast
 
+from etcdkit.admin.errors import AdminError
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.common.exits import ERROR, OK, Exit
+from etcdkit.cli.common.exits import ERROR, OK, Exit, exit_of
 from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.output import die_of_closed_output
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
@@ -115,7 +116,10 @@ def run(words: list[str]) -> int:
         return OK
     module = import_module(f"etcdkit.cli.etcdctl.command.{command.module}")
     runner = cast(_Runner, getattr(module, command.function))
-    runner(Session(flags, os.environ))
+    try:
+        runner(Session(flags, os.environ))
+    except AdminError as error:
+        raise exit_of(error) from None
     return OK
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from etcdkit.cli.common.http import V2Response
+from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.client import ClientError
 
 

@@ -19,8 +19,8 @@ from time import monotonic
 from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
 from etcdkit.base.go_text import quote as quote_bytes
-from etcdkit.cli.common.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
 from etcdkit.embed.settings.urls import Url, UrlError, parse_url
 
 REDIRECTIONS_MAX: Final = 10

@@ -10,7 +10,7 @@ from posixpath import normpath
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlencode
 
-from etcdkit.cli.common.http import V2Response
+from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import FORM, ClientError, ClientV2, V2ClientRequest
 

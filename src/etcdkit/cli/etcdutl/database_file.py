@@ -1,20 +1,12 @@
-"""Checks of a database file that the user names, before it is opened.
-
-Scripts for Go's etcd copy or read `member/snap/db`. A member of ours keeps its data in `member/store`, so that file is
-missing, or was left behind when the member was imported: it would give old data without a warning.
-"""
+"""Checks of a database file that the user names, before it is opened."""
 
 from __future__ import annotations
 
 import os
-import shlex
-from typing import Final
 
-from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.admin.advice import check_not_left_behind
+from etcdkit.cli.common.exits import ERROR, PANICKED, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
-
-# The exit code of etcd's own tool if it cannot open a database: it panics.
-PANICKED: Final = 2
 
 
 def wait_closed(path: str, seconds_max: float | None) -> None:
@@ -41,18 +33,3 @@ def check_exists(path: str) -> None:
         os.stat(path)
     except OSError as error:
         raise Exit(ERROR, f"stat {path}: {(error.strerror or '').lower()}") from None
-
-
-def check_not_left_behind(path: str) -> None:
-    """End the program if `path` is the `member/snap/db` of a member whose data is in `member/store`."""
-    snap, name = os.path.split(os.path.abspath(path))
-    member, folder = os.path.split(snap)
-    if name != "db" or folder != "snap" or not os.path.isdir(os.path.join(member, "store")):
-        return
-    data_dir = shlex.quote(os.path.dirname(member))
-    state = "is out of date" if os.path.exists(path) else "does not exist"
-    raise Exit(
-        ERROR,
-        f"{path} {state}: this member keeps its data in member/store. Use `etcdctl snapshot save FILE` while it runs, "
-        f"or `etcdutl snapshot save --data-dir {data_dir} FILE` when it is stopped",
-    )

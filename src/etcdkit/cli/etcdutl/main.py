@@ -11,8 +11,9 @@ import sys
 from importlib import import_module
 from typing import Protocol, cast
 
+from etcdkit.admin.errors import AdminError
 from etcdkit.cli.common.behave_as import read_behavior
-from etcdkit.cli.common.exits import ERROR, OK, Exit
+from etcdkit.cli.common.exits import ERROR, OK, Exit, exit_of
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.common.output import die_of_closed_output
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
@@ -64,7 +65,10 @@ def run(words: list[str]) -> int:
         raise Exit(ERROR, str(error)) from None
     module = import_module(f"etcdkit.cli.etcdutl.command.{command.module}")
     runner = cast(_Runner, getattr(module, command.function))
-    runner(OfflineSession(flags, read_behavior(os.environ)))
+    try:
+        runner(OfflineSession(flags, read_behavior(os.environ)))
+    except AdminError as error:
+        raise exit_of(error) from None
     return OK
 
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from etcdkit.admin.advice import HOW_TO_SAVE
+from etcdkit.admin.archive.folder import append_digest
+from etcdkit.admin.rescue_report import report_of
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.common.advice import HOW_TO_SAVE
 from etcdkit.cli.common.exits import ERROR, Exit
-from etcdkit.cli.etcdutl.archive.folder import append_digest
-from etcdkit.cli.etcdutl.rescue_report import report_of
 from etcdkit.cli.etcdutl.session import print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import sync_file
@@ -16,10 +18,49 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
+    from etcdkit.client.rpc.aio import AsyncRpcClient
+
+# bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
+SECTOR_BYTES: Final = 512
+DIGEST_BYTES: Final = 32
 
 
 def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
+
+
+async def download_snapshot(
+    client: AsyncRpcClient,
+    path: str | Path,
+    open_timeout: float | None,
+    on_part: Callable[[], None] = lambda: None,
+) -> str:
+    """Write a member's database to a file, check its SHA-256, and sync it. Return the member's storage version.
+
+    Raise EtcdError or OSError; then there is no such file. `on_part` is called when the file is open, and for each
+    part that arrives.
+    """
+    digest, tail, size, version = hashlib.sha256(), b"", 0, ""
+    file = open(path, "wb", opener=_open_private)
+    try:
+        with file:
+            on_part()
+            async for response in client.maintenance.snapshot(open_timeout):
+                on_part()
+                size += file.write(response.blob)
+                version = response.version or version
+                data = tail + response.blob
+                digest.update(memoryview(data)[:-DIGEST_BYTES])
+                tail = data[-DIGEST_BYTES:]
+            if size % SECTOR_BYTES != DIGEST_BYTES:
+                raise EtcdError(f"sha256 checksum not found [bytes: {size}]")
+            if tail != digest.digest():
+                raise EtcdError(f"expected sha256 {tail.hex()}, got {digest.hexdigest()}")
+            await sync_file(file)
+    except BaseException:
+        os.unlink(path)
+        raise
+    return version
 
 
 class AsyncMaintenance:
@@ -128,15 +169,12 @@ class AsyncMaintenance:
         await client.maintenance.save_snapshot("backup.db")
         ```
 
-        The file has that name only when it is complete and on disk. Others cannot read it: it holds all values, and the
-        hashes of passwords.
+        The file has that name only when it is on disk, and its checksum is right. Others cannot read it: it holds all
+        values, and the hashes of passwords.
         """
         part = Path(f"{path}.part")
         try:
-            with open(part, "wb", opener=_open_private) as file:
-                async for response in self._client.rpc.maintenance.snapshot(USE_DEFAULT):
-                    file.write(response.blob)
-                await sync_file(file)
+            await download_snapshot(self._client.rpc, part, USE_DEFAULT)
             part.replace(path)
         except EtcdError as error:
             raise explain(error) from None

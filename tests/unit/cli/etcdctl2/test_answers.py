@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.cli.common.http import V2Response
+from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import ClientError
 

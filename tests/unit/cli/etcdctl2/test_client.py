@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2, ClusterUnavailable, CommandTimedOut, V2ClientRequest
 from tests.reference import free_port
-from tests.unit.cli.common.test_http import no_tls
+from tests.unit.admin.test_http import no_tls
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 
 DEAD = "http://127.0.0.1:1"

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.admin import AdminError
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.database_file import check_exists, check_not_left_behind
 
@@ -27,5 +28,5 @@ def test_the_db_beside_our_store(state: str, tmp_path: Path) -> None:
     db = tmp_path / "member/snap/db"
     if state == "is out of date":
         db.touch()
-    with pytest.raises(Exit, match=f"{state}.*etcdutl snapshot save --data-dir {tmp_path} FILE"):
+    with pytest.raises(AdminError, match=f"{state}.*etcdutl snapshot save --data-dir {tmp_path} FILE"):
         check_exists(str(db))

@@ -7,17 +7,18 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.admin.archive.contents import Contents
+from etcdkit.admin.archive.folder import archive_name
+from etcdkit.admin.archive.timeline import format_time
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.etcdutl.archive.contents import Contents
-from etcdkit.cli.etcdutl.archive.folder import archive_name
-from etcdkit.cli.etcdutl.archive.timeline import format_time
+from etcdkit.cli.etcdutl.command.snapshot import parse_time
 from etcdkit.cli.etcdutl.main import run
-from etcdkit.cli.etcdutl.point_in_time import parse_time
-from tests.unit.cli.etcdutl.archive.archives import put, write_archive
+from tests.unit.admin.archive.archives import put, write_archive
 
 
 def test_times_have_a_zone() -> None:
-    assert parse_time("2026-01-31T12:00Z") == parse_time("2026-01-31T14:00:00.000+02:00") == 1769860800000
+    assert parse_time("2026-01-31T12:00Z") == parse_time("2026-01-31T14:00:00.000+02:00")
+    assert parse_time("2026-01-31T12:00Z").timestamp() == 1769860800
     assert format_time(1769860800123) == "2026-01-31T12:00:00.123Z"
     for text in ("2026-01-31T12:00", "noon"):
         with pytest.raises(Exit) as raised:

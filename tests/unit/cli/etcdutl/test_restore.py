@@ -6,21 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
-from etcdkit.cli.common.flags import FlagSet
-from etcdkit.cli.etcdutl.restore import PANICKED, Restoration
-from etcdkit.cli.etcdutl.restore_flags import RESTORE_FLAGS
+from etcdkit.cli.common.exits import BAD_ARGS, ERROR, PANICKED, Exit
+from etcdkit.cli.etcdutl.main import run
 from etcdkit.storage.bolt.writer import BoltWriter
-
-
-def restoration(*words: str, printed: list[str] | None = None) -> Restoration:
-    lines = printed if printed is not None else []
-    return Restoration(FlagSet(RESTORE_FLAGS).parse(words), lines.append)
 
 
 def failure_of(*words: str) -> tuple[int, str | None]:
     with pytest.raises(Exit) as raised:
-        restoration(*words).run()
+        run(["snapshot", "restore", *words])
     return raised.value.code, raised.value.text
 
 
@@ -57,12 +50,12 @@ def test_a_higher_revision_and_the_compaction_go_together(flag: str, tmp_path: P
 
 
 @pytest.mark.parametrize("is_given", [True, False])
-def test_a_cluster_of_one_member_is_announced_unless_asked_for(is_given: bool, tmp_path: Path) -> None:
+def test_a_cluster_of_one_member_is_announced_unless_asked_for(is_given: bool, tmp_path: Path, capfd) -> None:
     with open(tmp_path / "saved", "wb") as file:
         BoltWriter(file).finish()
     flags = ["--initial-cluster=default=http://localhost:2380"] if is_given else []
-    printed: list[str] = []
     data_dir = tmp_path / "data"
-    restoration(str(tmp_path / "saved"), f"--data-dir={data_dir}", "--skip-hash-check", *flags, printed=printed).run()
-    assert ("cluster of ONE member" in printed[-1]) != is_given
-    assert (f"snapshot restore {tmp_path / 'saved'} --data-dir={data_dir} --name=infra0" in printed[-1]) != is_given
+    run(["snapshot", "restore", str(tmp_path / "saved"), f"--data-dir={data_dir}", "--skip-hash-check", *flags])
+    printed = capfd.readouterr().err
+    assert ("cluster of ONE member" in printed) != is_given
+    assert (f"snapshot restore {tmp_path / 'saved'} --data-dir={data_dir} --name=infra0" in printed) != is_given

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from types import FrameType
 from typing import Final
 
+from etcdkit.admin.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
 from etcdkit.cli.etcdctl.load import Load, LoadResult
 from etcdkit.cli.etcdctl.measuring import measure, run_loop
-from etcdkit.cli.etcdctl.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.cli.etcdctl.schedule import Count, Pace
 from etcdkit.cli.etcdctl.session import Session
 

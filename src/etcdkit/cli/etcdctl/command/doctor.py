@@ -6,10 +6,10 @@ import asyncio
 import json
 from typing import Final
 
+from etcdkit.admin.doctor.checks import CHECKS, Finding
+from etcdkit.admin.doctor.facts import ClusterFacts
+from etcdkit.admin.doctor.survey import Survey
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
-from etcdkit.cli.etcdctl.doctor.checks import CHECKS, Finding
-from etcdkit.cli.etcdctl.doctor.facts import ClusterFacts
-from etcdkit.cli.etcdctl.doctor.survey import Survey
 from etcdkit.cli.etcdctl.session import Session
 
 # The exit codes that monitoring systems expect of a check.
@@ -27,7 +27,7 @@ def run(session: Session) -> None:
     if unknown := [name for name in skipped if name not in CHECKS]:
         raise Exit(BAD_ARGS, f"--skip: there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
 
-    facts = asyncio.run(Survey(session).run())
+    facts = asyncio.run(Survey(session, {name: session.flags.string(name) for name in ("cert", "cacert")}).run())
     findings = [(name, finding) for name, check in CHECKS.items() if name not in skipped for finding in check(facts)]
     findings.sort(key=lambda pair: not pair[1].is_critical)
     print(_format_json(facts, findings) if session.format == "json" else _format_text(facts, findings))

@@ -7,10 +7,10 @@ import threading
 from time import sleep
 from typing import Final
 
+from etcdkit.admin.mirror import MirrorJob
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.cli.etcdctl.mirror import MirrorJob
 from etcdkit.cli.etcdctl.session import Session
 
 # How often the number of copied keys is printed.

@@ -3,16 +3,18 @@
 A snapshot is written to `<file>.part`, which is renamed to `<file>` only once it is complete and synced: an interrupted
 download never looks like a snapshot.
 
-With one of the flags BACKUP_FLAGS, `save` fills a folder instead: command/backup.py.
+With one of the flags BACKUP_FLAGS, `save` fills a folder instead.
 """
 
 from __future__ import annotations
 
 import os
+import signal
 from typing import Final
 
+from etcdkit.admin.backup.download import download
+from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
-from etcdkit.cli.etcdctl.backup.download import download, log_step
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table_maintenance import BACKUP_FLAGS
 
@@ -21,9 +23,7 @@ PART_SUFFIX: Final = ".part"
 
 def run_save(session: Session) -> None:
     if any(session.flags.is_given(flag.name) for flag in BACKUP_FLAGS):
-        from etcdkit.cli.etcdctl.command.backup import run
-
-        run(session)
+        _save_into_folder(session)
         return
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument")
@@ -35,20 +35,52 @@ def run_save(session: Session) -> None:
         text = f"snapshot must be requested to one selected node, not multiple [{' '.join(endpoints)}]"
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
-    version = download(session, endpoints[0], part)
+    log = PrintedLog(session.print_error)
+    version = download(session, log, endpoints[0], part)
     try:
         os.rename(part, path)
     except OSError as error:
         os.unlink(part)
         raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({(error.strerror or '').lower()})") from None
     _sync_directory(os.path.dirname(path) or ".")
-    log_step(session, "saved", 100, {"path": path})
+    log.step("saved", {"path": path})
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
         print(f"Server version {version}")
-    from etcdkit.cli.etcdctl.backup.v2_keys import warn_of_v2_keys
+    from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
 
-    warn_of_v2_keys(session, endpoints[0])
+    warn_of_v2_keys(session, log, endpoints[0])
+
+
+def _save_into_folder(session: Session) -> None:
+    from etcdkit.admin.backup.save import save_archives
+    from etcdkit.admin.backup.saver import BackupSettings
+
+    flags = session.flags
+    if len(session.words) != 1:
+        raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a folder")
+    try:
+        settings = BackupSettings(
+            keep=flags.integer("keep"),
+            every=flags.seconds("every"),
+            full_every=flags.seconds("full-every"),
+            incremental=flags.boolean("incremental"),
+            after_save=flags.string("after-save"),
+            metrics_file=flags.string("metrics-file"),
+        )
+    except ValueError as error:
+        raise Exit(BAD_ARGS, str(error)) from None
+    if flags.is_given("after-save") and not settings.after_save:
+        raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
+    session.settle()
+    if not session.endpoints:
+        raise Exit(BAD_ARGS, "no endpoints are given")
+    signals: list[int] = []
+    if settings.incremental and settings.every:  # What it has followed since the last archive is saved first.
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, lambda number, frame: signals.append(number))
+    log = PrintedLog(session.print_error)
+    save_archives(session, session.words[0], settings, is_stopping=lambda: bool(signals), log=log)
 
 
 def run_restore(session: Session) -> None:

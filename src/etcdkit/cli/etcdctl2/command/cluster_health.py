@@ -10,9 +10,9 @@ import time
 from math import inf
 from typing import Final
 
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import Exit
-from etcdkit.cli.common.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.exits import NOT_HEALTHY, Failure, end_well_when_interrupted, server_error_line

@@ -12,15 +12,15 @@ from difflib import unified_diff
 from itertools import islice
 from pathlib import Path
 
+from etcdkit.admin.archive.contents import Contents, NoSuchRevision
+from etcdkit.admin.archive.folder import list_archives
+from etcdkit.admin.archive.kubernetes import readable_value
+from etcdkit.admin.archive.lineage import list_histories
+from etcdkit.admin.archive.overview import list_folder
+from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdutl.archive.contents import Contents, NoSuchRevision
-from etcdkit.cli.etcdutl.archive.folder import list_archives
-from etcdkit.cli.etcdutl.archive.kubernetes import readable_value
-from etcdkit.cli.etcdutl.archive.lineage import read_histories
-from etcdkit.cli.etcdutl.archive.overview import list_folder
-from etcdkit.cli.etcdutl.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
 
@@ -87,10 +87,7 @@ def run_list(session: OfflineSession) -> None:
 def _list_histories(session: OfflineSession, folder: Path) -> None:
     if len(session.words) > 1 or session.flags.is_given("revision"):
         raise Exit(BAD_ARGS, "a prefix and --revision need one archive, and this is a folder")
-    try:
-        histories = read_histories(folder)
-    except OSError as error:
-        raise Exit(ERROR, f"{error.filename}: {(error.strerror or '').lower()}") from None
+    histories = list_histories(folder)
     if not histories:
         raise Exit(ERROR, f"{folder} has no archives of `etcdctl snapshot save --keep`")
     print("\n".join(list_folder(histories, with_archives=session.flags.boolean("long"))))

@@ -2,15 +2,26 @@
 
 from __future__ import annotations
 
+import shlex
+from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
 if TYPE_CHECKING:
+    from etcdkit.admin.point_in_time import PointInTime
     from etcdkit.cli.common.printer.base import Printer
+
+ONE_MEMBER: Final = """\
+This directory is for a new cluster of ONE member, because --initial-cluster was not given. For a cluster of three, run
+the command on each of the three machines, with the same --initial-cluster and its own --name and URL:
+  etcdutl snapshot restore {} --data-dir={} --name=infra0 --initial-advertise-peer-urls=http://10.0.0.1:2380 \\
+    --initial-cluster=infra0=http://10.0.0.1:2380,infra1=http://10.0.0.2:2380,infra2=http://10.0.0.3:2380
+"""
 
 
 def run_save(session: OfflineSession) -> None:
@@ -33,14 +44,7 @@ def run_status(session: OfflineSession) -> None:
 
 
 def run_restore(session: OfflineSession) -> None:
-    from etcdkit.cli.etcdutl import point_in_time
-
-    if len(session.words) != 1 or not point_in_time.is_wanted(session.flags):
-        restore(session.flags)
-        return
-    from etcdkit.cli.etcdutl.restore import Restoration
-
-    Restoration(session.flags, print_error).run(lambda data_dir: point_in_time.snapshot_at(session.flags, data_dir))
+    restore(session.flags)
 
 
 def check_status_words(words: list[str]) -> None:
@@ -51,7 +55,6 @@ def check_status_words(words: list[str]) -> None:
 def print_status(path: str, printer: Printer) -> None:
     """Print the status of a snapshot file."""
     from etcdkit.cli.common.snapshot_file import SnapshotFileError, snapshot_status
-    from etcdkit.cli.etcdutl.database_file import check_not_left_behind
 
     check_not_left_behind(path)
     try:
@@ -66,8 +69,49 @@ def restore(flags: ParsedFlags) -> None:
     """Create a data directory from a snapshot, with the settings of the flags."""
     if len(flags.arguments) != 1:
         raise Exit(BAD_ARGS, "snapshot restore requires exactly one argument")
-    from etcdkit.cli.etcdutl.point_in_time import check_is_whole
-    from etcdkit.cli.etcdutl.restore import Restoration
+    from etcdkit.admin import restoration
+    from etcdkit.cli.common.admin_log import PrintedLog
 
-    check_is_whole(flags.arguments[0])
-    Restoration(flags, print_error).run()
+    if bool(flags.integer("bump-revision")) != flags.boolean("mark-compacted"):
+        raise Exit(BAD_ARGS, "--mark-compacted required if --revision-bump > 0")
+    settings = restoration.RestoreSettings(
+        name=flags.string("name"),
+        initial_cluster=flags.string("initial-cluster"),
+        initial_advertise_peer_urls=flags.string("initial-advertise-peer-urls"),
+        initial_cluster_token=flags.string("initial-cluster-token"),
+        wal_dir=flags.string("wal-dir"),
+        bump_revision=flags.integer("bump-revision"),
+        skip_hash_check=flags.boolean("skip-hash-check"),
+        from_wal_dir=flags.string("from-wal-dir"),
+        apply_uncertain=flags.boolean("apply-uncertain"),
+    )
+    source, data_dir = flags.arguments[0], flags.string("data-dir") or f"{settings.name}.etcd"
+    words = [f"--{name}={flags.value(name)}" for name in ("history", "at", "revision") if flags.is_given(name)]
+    point = _read_point(flags) if words else None
+    restoration.restore(source, data_dir, settings, point=point, log=PrintedLog(print_error))
+    if not flags.is_given("initial-cluster"):
+        print_error(ONE_MEMBER.format(shlex.join([source, *words]), shlex.quote(data_dir)))
+
+
+def _read_point(flags: ParsedFlags) -> PointInTime:
+    from etcdkit.admin.point_in_time import PointInTime
+
+    if flags.is_given("at") and flags.is_given("revision"):
+        raise Exit(BAD_ARGS, "--at and --revision cannot be set at the same time, choose one")
+    at = parse_time(flags.string("at")) if flags.is_given("at") else None
+    history = flags.integer("history") if flags.is_given("history") else None
+    try:
+        return PointInTime(at=at, revision=flags.integer("revision"), history=history)
+    except ValueError as error:
+        raise Exit(BAD_ARGS, str(error)) from None
+
+
+def parse_time(text: str) -> datetime:
+    """Return a time like 2026-01-31T12:00Z. Raise Exit."""
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        raise Exit(BAD_ARGS, f"invalid time {text!r}: write it as 2026-01-31T12:00Z") from None
+    if time.tzinfo is None:
+        raise Exit(BAD_ARGS, f"the time {text!r} has no zone: add Z for UTC, or an offset such as +02:00")
+    return time

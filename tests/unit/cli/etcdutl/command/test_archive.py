@@ -9,7 +9,7 @@ import pytest
 
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdutl.main import run
-from tests.unit.cli.etcdutl.archive.archives import delete, put, write_archive
+from tests.unit.admin.archive.archives import delete, put, write_archive
 
 OLD = [put(2, b"a", b"1"), put(3, b"b", b"x\ny\nz"), put(4, b"same", b"1")]
 NEW = [*OLD, delete(5, b"a"), put(6, b"b", b"x\nY\nz", created=3, version=2), put(7, b"c", b"new")]

@@ -1,0 +1,42 @@
+"""The operator's tools as a library: backups, restores, defragmentation, diagnosis and usage (docs/admin.md).
+
+They work with members of etcdkit and of Go's etcd. They return values and raise AdminError; they do not print, exit or
+handle signals. Only the names below are public. Those that read archives need the extra `server`.
+"""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from etcdkit.admin.access import AdminLog as AdminLog
+    from etcdkit.admin.archive.lineage import list_histories as list_histories
+    from etcdkit.admin.archive.verify import verify_archive as verify_archive
+    from etcdkit.admin.backup.save import save_archives as save_archives
+    from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
+    from etcdkit.admin.errors import AdminError as AdminError
+    from etcdkit.admin.point_in_time import PointInTime as PointInTime
+    from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
+    from etcdkit.admin.restoration import restore as restore
+    from etcdkit.admin.rolling_defrag import defragment as defragment
+
+# Loaded at first use: etcdctl imports this package at each start, also where protobuf is the only library.
+_MODULES = {
+    "AdminError": "errors",
+    "AdminLog": "access",
+    "BackupSettings": "backup.saver",
+    "PointInTime": "point_in_time",
+    "RestoreSettings": "restoration",
+    "defragment": "rolling_defrag",
+    "list_histories": "archive.lineage",
+    "restore": "restoration",
+    "save_archives": "backup.save",
+    "verify_archive": "archive.verify",
+}
+
+
+def __getattr__(name: str) -> object:
+    if name not in _MODULES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)

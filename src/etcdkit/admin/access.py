@@ -1,0 +1,86 @@
+"""How an operation reaches its cluster, and where it reports its progress."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_ssl_context
+from etcdkit.client.rpc.client import RpcClient
+
+if TYPE_CHECKING:
+    import ssl
+
+    from etcdkit.client.rpc.aio import AsyncRpcClient
+    from etcdkit.client.sync.client import Client
+
+# The key of reads whose only purpose is that the member has caught up with the leader.
+HEALTH_KEY: Final = b"health"
+
+
+@runtime_checkable
+class ClusterAccess(Protocol):
+    """Makes connections to chosen members. The session of etcdctl is one; its methods may raise AdminError."""
+
+    @property
+    def endpoints(self) -> list[str]: ...
+    @property
+    def dial_seconds(self) -> float: ...
+    @property
+    def command_seconds(self) -> float: ...
+    def new_client(self, endpoints: list[str]) -> RpcClient: ...
+    def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient: ...
+    def make_ssl_context(self) -> ssl.SSLContext | None: ...
+
+
+class ClientAccess:
+    """The same with the settings of a `Client`. Requests always have a time limit: a member may hang."""
+
+    def __init__(self, client: Client) -> None:
+        self.endpoints = list(client.options.endpoints)
+        self.dial_seconds = self.command_seconds = client.options.timeout or TIMEOUT_SECONDS_DEFAULT
+        self._options = replace(client.options, timeout=self.command_seconds)
+
+    def new_client(self, endpoints: list[str]) -> RpcClient:
+        return self._options.connect(RpcClient, tuple(endpoints))
+
+    def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient:
+        from etcdkit.client.rpc.aio import AsyncRpcClient
+
+        return self._options.connect(AsyncRpcClient, tuple(endpoints))
+
+    def make_ssl_context(self) -> ssl.SSLContext | None:
+        """Return new settings, for HTTP/1.1: gRPC connections change theirs."""
+        given = self._options
+        return given.ssl_context and make_ssl_context(given.ca, given.cert, given.key, is_insecure=given.is_insecure)
+
+
+def access_of(client: Client | ClusterAccess) -> ClusterAccess:
+    return client if isinstance(client, ClusterAccess) else ClientAccess(client)
+
+
+class AdminLog:
+    """Receives the progress of an operation, and passes it to the logger `etcdkit.admin`."""
+
+    def info(self, text: str) -> None:
+        logging.getLogger("etcdkit.admin").info("%s", text)
+
+    def warn(self, text: str) -> None:
+        logging.getLogger("etcdkit.admin").warning("%s", text)
+
+    def error(self, text: str) -> None:
+        """A step has failed, and the operation goes on."""
+        logging.getLogger("etcdkit.admin").error("%s", text)
+
+    def step(self, message: str, fields: Mapping[str, object]) -> None:
+        """A step that etcd's own tools log with this message."""
+        logging.getLogger("etcdkit.admin").debug("%s %s", message, fields)
+
+    def rescued(self, report: str) -> None:
+        """The report on a data directory that is the source of a restore."""
+        self.warn(report)
+
+
+DEFAULT_LOG: Final = AdminLog()

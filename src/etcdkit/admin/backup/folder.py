@@ -1,0 +1,141 @@
+"""The folder that backups are written into, by one process at a time.
+
+Rules
+  * An archive gets its name when it is complete, synced and checked; before that it is a file with PART_SUFFIX.
+  * Its history and its mark for --after-save are on the disk before it has its name.
+  * Old archives are removed only after a new one has its name.
+  * What an interrupted run left unfinished is removed by the next one: the lock says that no process writes it.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from etcdkit.admin.archive.folder import (
+    PART_SUFFIX,
+    PENDING_SUFFIX,
+    Archive,
+    archive_name,
+    is_pending,
+    list_archives,
+    pending_mark,
+)
+from etcdkit.admin.archive.history import History
+from etcdkit.admin.archive.lineage import (
+    INDEX_NAME,
+    SAME,
+    LineageVerdict,
+    append_archive,
+    format_index,
+    read_histories,
+)
+from etcdkit.admin.backup.retention import Retention
+from etcdkit.admin.errors import AdminError, FileError
+
+# Archives contain all keys and the password hashes of all users.
+FILE_MODE: Final = 0o600
+FOLDER_MODE: Final = 0o700
+# A collector of metrics, which runs as another user, must list the folder that has its file.
+LISTED_FOLDER_MODE: Final = 0o755
+JOURNAL_NAME: Final = "times.journal"
+
+
+class BackupFolder:
+    """An open folder. Invariant: this process holds its lock."""
+
+    def __init__(self, path: Path, mode: int = FOLDER_MODE) -> None:
+        """Create the folder with `mode` if it does not exist. Raise AdminError if another process writes into it."""
+        self.path = path
+        self.journal = path / JOURNAL_NAME
+        with reported(path):
+            if not path.exists():
+                path.mkdir(mode=mode, parents=True, exist_ok=True)
+                path.chmod(mode)
+            self._descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            try:
+                fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                os.close(self._descriptor)
+                raise AdminError(f"another backup writes into {path}") from None
+            for left in path.glob(f"etcd-*{PART_SUFFIX}"):
+                left.unlink()
+            for mark in path.glob(f"etcd-*.db{PENDING_SUFFIX}"):
+                if not mark.with_suffix("").exists():
+                    mark.unlink()
+        # Archives that are not in the index are compared now, and not at each look. A full disk only makes that slower.
+        with suppress(OSError):
+            if histories := read_histories(path):
+                replace_text(path / INDEX_NAME, format_index(histories))
+
+    def part(self, kind: str) -> Path:
+        """Return the name of the file for an archive that is not complete yet; each kind has one."""
+        return self.path / f"etcd-{kind}{PART_SUFFIX}"
+
+    def archives(self) -> list[Archive]:
+        """Return the archives, the oldest first. Raise AdminError."""
+        with reported(self.path):
+            return list_archives(self.path)
+
+    def histories(self) -> list[History]:
+        """Return the histories, the oldest first. Raise AdminError."""
+        with reported(self.path):
+            return read_histories(self.path)
+
+    def publish(
+        self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME, is_marked: bool = False
+    ) -> Archive:
+        """Give a complete archive its name, which is later than all others. `is_marked`: for --after-save."""
+        histories = self.histories()
+        time_ms = max(time.time_ns() // 1_000_000 + 1, histories[-1].archives[-1].time_ms + 1 if histories else 0)
+        archive = Archive(time_ms, base, revision, self.path / archive_name(time_ms, base, revision))
+        append_archive(histories, archive, verdict)
+        with reported(self.path):
+            replace_text(self.path / INDEX_NAME, format_index(histories))
+            if is_marked:
+                pending_mark(archive.path).touch(FILE_MODE)
+            os.fsync(self._descriptor)
+            os.rename(part, archive.path)
+            os.fsync(self._descriptor)
+        return archive
+
+    def remove_outdated(self, retention: Retention) -> list[Archive]:
+        """Remove what the policy does not keep, unless it waits for --after-save; return it. Raise AdminError."""
+        outdated = retention.list_outdated(self.histories(), time.time())
+        removed = [archive for archive in outdated if not is_pending(archive)]
+        with reported(self.path):
+            for archive in removed:
+                archive.path.unlink(missing_ok=True)
+        return removed
+
+    def close(self) -> None:
+        """Release the lock."""
+        os.close(self._descriptor)
+
+
+def replace_text(path: Path, text: str) -> None:
+    """Replace a small file as a whole. Raise OSError."""
+    part = path.with_suffix(".new")
+    with open(part, "w", opener=open_private) as file:
+        file.write(text)
+        file.flush()
+        os.fsync(file.fileno())
+    os.replace(part, path)
+
+
+def open_private(path: str, flags: int) -> int:
+    return os.open(path, flags | os.O_CLOEXEC, FILE_MODE)
+
+
+@contextmanager
+def reported(path: Path) -> Iterator[None]:
+    """Turn an OSError into an AdminError that names the file, or else `path`."""
+    try:
+        yield
+    except OSError as error:
+        raise FileError(f"{error.filename or path}: {(error.strerror or '').lower()}") from None

@@ -1,0 +1,224 @@
+"""Follows a cluster: its revisions as they are stored, and the times at which they were current.
+
+    watch of all keys  >  records of the bucket `key`, revision by revision
+    a read, every 10 s >  (time, revision): the revision was current before that time
+
+Rules
+  * Nothing is taken from a connection before its member has shown the same keys as the archives (continuity.py).
+  * Each revision has at least one change, so revisions without a gap prove that no change is missing. A compaction that
+    was faster than the watch makes a gap, or cancels the watch; then `lost` says so, and only a full archive helps.
+  * Changes do not say how long a lease lives, so each new lease is asked for its TTL when it is first seen.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from itertools import groupby
+from typing import Final
+
+from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
+from etcdkit.admin.archive.history import Record
+from etcdkit.admin.archive.key_state import KeyState
+from etcdkit.admin.backup.continuity import Break, find_break, history_ended
+from etcdkit.admin.backup.feed import NO_WAIT, Feed
+from etcdkit.admin.backup.times import Times
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
+from etcdkit.client.rpc.watch_state import cancel_text
+from etcdkit.pb import kv_pb2
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.storage.bolt.reader import Item
+from etcdkit.storage.schema import records
+from etcdkit.storage.schema.revisions import encode_revision
+
+# The longest time between two records, less what a slow read may take.
+NOTE_SECONDS: Final = 8.0
+# The least time between two attempts to connect: each one may read all keys.
+RECONNECT_SECONDS: Final = 1.0
+# How often the end of an archive is looked for while nothing changes.
+LOOK_SECONDS: Final = 0.2
+
+
+class Follower:
+    """Invariant: every change after the first state, up to `revision`, was yielded, and all are of one history."""
+
+    def __init__(self, access: ClusterAccess, log: AdminLog, state: KeyState, times: Times) -> None:
+        self._access = access
+        self._log = log
+        self._state = state
+        self.times = times
+        self.fingerprint = state.fingerprint  # Of the keys at `revision`.
+        self.lost: Break | None = None
+        self.failure = ""  # Why there is no connection.
+        self.endpoint = ""  # That of the last connection.
+        self.feed: Feed | None = None
+        self.connects = 0  # Attempts, with or without success.
+        self._ahead: deque[Record] = deque()  # Records whose revisions the watch has not brought yet.
+        self._seen_revision = state.revision  # The highest one that a read has shown.
+        self._leases: dict[int, int] = {}  # Lease -> granted TTL, or -1
+        self._unasked_leases: set[int] = set()
+        self._next_note = 0.0
+        self._next_connect = 0.0
+
+    @property
+    def revision(self) -> int:
+        return self._state.revision
+
+    @property
+    def is_current(self) -> bool:
+        """Whether it is connected, and has all that the cluster had at the last read."""
+        return self.feed is not None and not self._ahead
+
+    def connect(self) -> None:
+        """Connect to the next endpoint. Afterwards `feed`, `lost` or `failure` says how that went."""
+        assert self.feed is None
+        self.endpoint = self._access.endpoints[self.connects % len(self._access.endpoints)]
+        self.connects += 1
+        try:
+            self.feed = Feed(self._access.new_client([self.endpoint]), self.revision, self._access.dial_seconds)
+            self.lost = find_break(self.feed.client, self._state)
+            self.feed.confirm()
+            if self.lost is None:
+                self._note_time(self.feed)
+                self.times.forget_after(self._seen_revision)
+            self.failure = ""
+        except (EtcdError, AdminError) as error:
+            self.lost = None
+            self._disconnect(error)
+        self._next_connect = time.monotonic() + RECONNECT_SECONDS
+
+    def changes(self, is_over: Callable[[], bool]) -> Iterator[list[Item]]:
+        """Yield new records of the bucket `key`, until `is_over` or `lost`. Raise OSError."""
+        while self.lost is None and not is_over():
+            if self.feed is not None:
+                yield from self._guarded(self.feed, self._step(self.feed))
+            elif time.monotonic() >= self._next_connect:
+                self.connect()
+            else:
+                time.sleep(LOOK_SECONDS)
+
+    def catch_up(self) -> Iterator[list[Item]]:
+        """Note the time, and yield all records up to it, if there is a connection. Raise OSError."""
+        if self.lost is None and self.feed is not None:
+            yield from self._guarded(self.feed, self._catch_up(self.feed))
+
+    def is_still_on(self, feed: Feed | None) -> bool:
+        """Return whether a feed that it had earlier has lasted until now."""
+        if feed is None or feed is not self.feed:
+            return False
+        try:
+            feed.client.kv.get(HEALTH_KEY)
+            feed.confirm()
+        except EtcdError:
+            return False
+        return True
+
+    def take_leases(self) -> list[Item]:
+        """Return the leases that keys were attached to, for the bucket `lease`."""
+        leases, self._leases = self._leases, {}
+        return sorted(
+            (records.encode_lease_id(lease), records.encode_lease(lease_id=lease, ttl_seconds=ttl))
+            for lease, ttl in leases.items()
+            if ttl > 0
+        )
+
+    def close(self) -> None:
+        if self.feed is not None:
+            self.feed.close()
+        self.feed = None
+
+    def _guarded(self, feed: Feed, steps: Iterator[list[Item]]) -> Iterator[list[Item]]:
+        """Yield from `steps`. If they fail, still take what the member has sent: it may be the last of it."""
+        try:
+            yield from steps
+        except EtcdError as error:
+            try:
+                while self.lost is None and (response := feed.read(NO_WAIT)) is not None:
+                    yield from self._take(response)
+            except EtcdError:
+                pass
+            self._disconnect(error)
+
+    def _disconnect(self, error: EtcdError | AdminError) -> None:
+        self.close()
+        self._ahead.clear()
+        self._seen_revision = self.revision
+        if not self.failure:
+            self._log.warn(f"cannot follow {self.endpoint}: {error}")
+        self.failure = f"{self.endpoint}: {error}"
+
+    def _step(self, feed: Feed) -> Iterator[list[Item]]:
+        if time.monotonic() >= self._next_note:
+            self._note_time(feed)
+        if self.lost is None and (response := feed.read(LOOK_SECONDS)) is not None:
+            yield from self._take(response)
+        if not feed.has_backlog:  # Each call brings more of the watch into memory.
+            self._ask_leases(feed)
+
+    def _catch_up(self, feed: Feed) -> Iterator[list[Item]]:
+        self._note_time(feed)
+        while self.lost is None and self._ahead:
+            response = feed.read(self._access.command_seconds)
+            if response is None:
+                raise EtcdError(f"the watch does not bring revision {self.revision + 1}", DEADLINE_EXCEEDED)
+            yield from self._take(response)
+        self._ask_leases(feed)
+
+    def _note_time(self, feed: Feed) -> None:
+        asked_ms = time.time_ns() // 1_000_000
+        revision = feed.client.kv.get(HEALTH_KEY).header.revision
+        answered_ms = time.time_ns() // 1_000_000 + 1
+        feed.confirm()
+        self._next_note = time.monotonic() + NOTE_SECONDS
+        if revision < max(self.revision, self._seen_revision):  # A proxy keeps its connections when members change.
+            self.lost = history_ended(f"the revision went back to {revision}")
+            return
+        # A new revision is surely reached at the time of the answer; a known one is surely current at that of the read.
+        self._ahead.append(Record(revision, asked_ms if revision == self._seen_revision else answered_ms))
+        self._seen_revision = revision
+        self._save_times()
+
+    def _save_times(self) -> None:
+        while self._ahead and self._ahead[0].revision == self.revision:
+            self.times.add(self._ahead.popleft().time_ms, self.revision, self.fingerprint)
+
+    def _take(self, response: rpc.WatchResponse) -> Iterator[list[Item]]:
+        if response.compact_revision:
+            self.lost = Break(cancel_text(response))
+            return
+        if response.canceled:
+            raise EtcdError(cancel_text(response))
+        for revision, events in groupby(response.events, key=lambda event: event.kv.mod_revision):
+            if revision != self.revision + 1:
+                self.lost = Break(f"revision {self.revision + 1} is missing")
+                return
+            items = self._apply(revision, list(events))
+            if self.lost is not None:
+                return
+            self._state.revision, self.fingerprint = revision, self._state.fingerprint
+            yield items
+            self.times.compare(revision, self.fingerprint)
+            self._save_times()
+
+    def _apply(self, revision: int, events: list[kv_pb2.Event]) -> list[Item]:
+        items = []
+        for number, event in enumerate(events):
+            is_deletion = event.type == kv_pb2.Event.DELETE
+            kv = kv_pb2.KeyValue(key=event.kv.key) if is_deletion else event.kv
+            if not self._state.can_follow(kv, is_deletion):
+                self.lost = history_ended(f"revision {revision} does not fit the keys before it")
+                break
+            self._state.apply(kv, is_deletion)
+            items.append((encode_revision(revision, number, is_deletion), kv.SerializeToString()))
+            if kv.lease and kv.lease not in self._leases:
+                self._unasked_leases.add(kv.lease)
+        return items
+
+    def _ask_leases(self, feed: Feed) -> None:
+        while self._unasked_leases:
+            lease = self._unasked_leases.pop()
+            ttl = feed.client.lease.time_to_live(lease).grantedTTL
+            feed.confirm()
+            self._leases[lease] = ttl

@@ -1,0 +1,236 @@
+"""Incremental archives: what a follower yields, as a bbolt file with four buckets.
+
+    key      the changes, as in a member's database
+    lease    the leases of the keys in them
+    meta     the fingerprints of all keys before and after the changes
+    times    unix time in milliseconds, u64 big-endian -> the revision that was current, u64 big-endian
+
+Regular full archives are made beside them, in a thread, while the follower goes on. So the incremental ones have no
+gap, and a restore can begin from any of the full ones.
+
+Rules
+  * A lost connection does not end an archive: the follower connects again, and the archive ends at its time.
+  * If the cluster cannot be followed any more, what was followed is saved at once. The full archive that must come next
+    waits until the last full one is --every old, so no failure makes them faster than that.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from math import inf
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from etcdkit.admin.archive.folder import append_digest, saved_seconds
+from etcdkit.admin.archive.history import NotArchived
+from etcdkit.admin.archive.key_state import encode_fingerprints
+from etcdkit.admin.archive.lineage import read_last_state
+from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged
+from etcdkit.admin.backup.continuity import Break
+from etcdkit.admin.backup.feed import Feed
+from etcdkit.admin.backup.folder import open_private, reported
+from etcdkit.admin.backup.follower import Follower
+from etcdkit.admin.backup.saver import FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
+from etcdkit.admin.backup.times import Times
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.bolt.reader import Item
+from etcdkit.storage.bolt.writer import BoltWriter
+from etcdkit.storage.schema import buckets
+
+PART: Final = "incremental"
+
+
+class _Download(NamedTuple):
+    """A full archive that is being made."""
+
+    revision: Future[int]
+    feed: Feed | None  # If the follower still has this feed afterwards, the archive is of its history.
+
+
+class IncrementalSaver:
+    """Continues the archives of a folder, once or until it is stopped."""
+
+    def __init__(self, saver: Saver, is_stopping: Callable[[], bool]) -> None:
+        self._saver = saver
+        self._endpoints = saver.access.endpoints
+        self._every = saver.settings.every
+        self._full_every = max(saver.settings.full_every, self._every)
+        self._is_stopping = is_stopping
+        self._pool = ThreadPoolExecutor(1)
+        self._download: _Download | None = None
+        self.abandoned: Future[int] | None = None  # A download that may still write into the folder.
+        self._last_download = -inf  # When it ended, by time.monotonic.
+
+    def save_once(self) -> None:
+        """Save all revisions since the last archive. Raise AdminError."""
+        found = self._resume()
+        if isinstance(found, Follower):
+            self._save(found, self._read_once(found))
+            found.close()
+        broken = found.lost if isinstance(found, Follower) else found
+        if broken is not None:
+            self._saver.log.info(f"The next archive is full: {broken.reason}")
+            self._saver.save_full(ends_history=broken.ends_history)
+        elif not self._seconds_until_regular_full():
+            self._saver.save_full()
+
+    def _read_once(self, follower: Follower) -> Iterator[list[Item]]:
+        """Yield all changes up to now, from the first member that answers."""
+        yield from follower.catch_up()
+        for _ in self._endpoints:
+            if follower.lost is None and follower.feed is None:
+                follower.connect()
+                yield from follower.catch_up()
+
+    def run(self) -> None:
+        """Save an archive every so often, until it is stopped."""
+        while True:
+            try:
+                found = self._resume()
+                broken = self._follow(found) if isinstance(found, Follower) else found
+                if broken is None or not self._maybe_begin_again(broken):
+                    return
+            except AdminError as failure:
+                if self._is_stopping():
+                    raise
+                self._saver.log.error(str(failure))
+                self._saver.pause(min(self._every, RETRY_SECONDS), self._is_stopping)
+
+    def _resume(self) -> Follower | Break:
+        """Return a follower that continues the last archive, or why there can be none. Raise AdminError."""
+        folder = self._saver.folder
+        with self._saver.attempt():
+            histories = folder.histories()
+            if not histories:
+                return Break("there is no archive yet")
+            try:
+                _, state = read_last_state(histories[-1].archives)
+            except (NotArchived, ArchiveDamaged, StorageError) as error:
+                return Break(f"the last archives cannot be continued: {error}")
+            with reported(folder.journal):
+                return Follower(self._saver.access, self._saver.log, state, Times(folder.journal))
+
+    def _follow(self, follower: Follower) -> Break | None:
+        """Save archives until the follower is lost or it is stopped. Raise AdminError."""
+        try:
+            is_last = False
+            while follower.lost is None and not is_last:
+                pause = seconds_until_due(self._saver.folder.archives(), self._every, time.time())
+                is_last = self._save_step(follower, time.monotonic() + (self._every if follower.failure else pause))
+        finally:
+            follower.close()
+            self._abandon_download()
+        return follower.lost
+
+    def _save_step(self, follower: Follower, deadline: float) -> bool:
+        """Save one archive. Return whether it is the last: it has all that was written before the stop."""
+        is_last = False
+        began = time.monotonic()
+        full_due = max(began + self._seconds_until_regular_full(), self._last_download + self._every)
+
+        def changes() -> Iterator[list[Item]]:
+            nonlocal is_last
+            yield from follower.changes(is_over)
+            is_last = self._is_stopping()
+            yield from self._read_once(follower) if is_last else follower.catch_up()
+
+        def is_over() -> bool:
+            self._saver.poll()
+            if self._is_stopping():
+                return True
+            self._tend_full(follower, self._last_download < began and time.monotonic() >= full_due)
+            has_tried = follower.feed is not None or follower.connects >= len(self._endpoints)
+            # The full archive is named first, so that what was followed meanwhile continues it.
+            return has_tried and self._download is None and time.monotonic() >= deadline
+
+        try:
+            self._save(follower, changes())
+        except _Disconnected as failure:
+            self._saver.log.error(str(failure))
+        return is_last
+
+    def _save(self, follower: Follower, changes: Iterator[list[Item]]) -> None:
+        """Save the follower's changes, also if it loses its connection. Raise AdminError."""
+        base = follower.revision
+        part = self._saver.folder.part(PART)
+        try:
+            with reported(part):
+                write_incremental(part, follower, changes)
+        except AdminError:
+            with self._saver.attempt():
+                part.unlink(missing_ok=True)
+                raise
+        with self._saver.attempt(), reported(part):
+            # An archive without any news would only hide from the metrics that nothing is saved.
+            if follower.revision > base or follower.times.items(base):
+                check_part(part)
+                self._saver.publish(part, base, follower.revision)
+                follower.times.forget_until(follower.revision)
+            part.unlink(missing_ok=True)
+            if follower.failure:
+                raise _Disconnected(follower.failure)
+
+    def _maybe_begin_again(self, broken: Break) -> bool:
+        """Make the full archive that the next incremental ones need, unless it is stopped first. Raise AdminError."""
+        self._saver.log.info(f"The next archive is full: {broken.reason}")
+        self._saver.pause(self._seconds_until_next_full(), self._is_stopping)
+        if self._is_stopping():
+            return False
+        self._saver.save_full(ends_history=broken.ends_history)
+        return True
+
+    def _tend_full(self, follower: Follower, is_due: bool) -> None:
+        """Begin a regular full archive if it is due, or name it if it is complete."""
+        if self._download is None:
+            if is_due and follower.is_current:
+                revision = self._pool.submit(self._saver.download_full, [follower.endpoint])
+                self._download = _Download(revision, follower.feed)
+        elif self._download.revision.done():
+            download, self._download = self._download, None
+            self._saver.is_full_failing = True
+            # A failure does not stop the incremental ones.
+            with self._saver.tolerated(), self._saver.attempt():
+                revision_of_full = download.revision.result()
+                if not follower.is_still_on(download.feed):
+                    raise AdminError("the connection was lost while a full archive was made; it is made again")
+                self._saver.is_full_failing = False
+                self._saver.publish(self._saver.folder.part(FULL_PART), None, revision_of_full)
+            self._last_download = time.monotonic()
+
+    def _abandon_download(self) -> None:
+        download, self._download = self._download, None
+        if download is not None:
+            self.abandoned = download.revision
+            if not self._is_stopping():
+                wait([download.revision])  # The next one needs its file.
+
+    def _seconds_until_next_full(self) -> float:
+        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
+        return seconds_until_due(full, self._every, time.time())
+
+    def _seconds_until_regular_full(self) -> float:
+        """This is asked again and again, so a last one from the far future would put the next one off for ever."""
+        now = time.time()
+        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
+        ahead = saved_seconds(full[-1], now) - now if full else inf
+        return 0.0 if ahead > self._full_every else max(ahead + self._full_every, 0.0)
+
+
+class _Disconnected(AdminError):
+    """An archive has ended while no member could be followed. The follower itself can go on."""
+
+
+def write_incremental(part: Path, follower: Follower, changes: Iterator[list[Item]]) -> None:
+    """Write a complete file with the changes that the follower yields. Raise OSError."""
+    base = follower.fingerprint
+    with open(part, "wb", opener=open_private) as file:
+        writer = BoltWriter(file)
+        writer.add_bucket(buckets.NAMES[buckets.KEY], changes)
+        writer.add_bucket(buckets.NAMES[buckets.LEASE], [follower.take_leases()])
+        writer.add_bucket(buckets.NAMES[buckets.META], [encode_fingerprints(base=base, end=follower.fingerprint)])
+        writer.add_bucket(TIMES_BUCKET, [follower.times.items(follower.revision)])
+        writer.finish()
+    append_digest(part)

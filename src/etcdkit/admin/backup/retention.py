@@ -1,0 +1,56 @@
+"""Which archives are removed.
+
+    --keep N    the N newest full archives stay, with the incremental ones after them
+
+That rule alone lets a cluster that has lost its data push the good archives out. So those of a history that has ended
+also stay until they are as old as N regular archives would have made them. Its last full archive, with the incremental
+ones after it, is never removed: nothing newer has that data.
+
+If a compaction leaves no key to compare, the cluster may have lost its data, or its keys come and go. The archives
+before that stay by age, too. A queue ends a history in this way at each full archive, so in a row of such histories
+only the first keeps its last archives for ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.archive.history import History
+
+
+class Retention(NamedTuple):
+    """The policy of one folder."""
+
+    keep: int  # Full archives; 0 keeps all.
+    period_seconds: float  # The regular time between two of them.
+
+    def list_outdated(self, histories: Sequence[History], now: float) -> list[Archive]:
+        """Return the archives to remove, the oldest first."""
+        full = [archive for history in histories for archive in history.archives if archive.is_full]
+        if self.keep <= 0 or len(full) <= self.keep:
+            return []
+        surplus_before_ms = full[-self.keep].time_ms
+        old_before_ms = (now - self.keep * self.period_seconds) * 1000
+        outdated = []
+        follows_doubt = False
+        for history in histories:
+            groups = _split_at_full(history.archives)
+            ends_in_doubt = history.is_doubted(history.archives[-1])
+            for group in groups if follows_doubt and ends_in_doubt else groups[:-1]:
+                goes_by_age = history is not histories[-1] or history.is_doubted(group[0])
+                if group[-1].time_ms < (min(surplus_before_ms, old_before_ms) if goes_by_age else surplus_before_ms):
+                    outdated += group
+            follows_doubt = ends_in_doubt
+        return outdated
+
+
+def _split_at_full(archives: Sequence[Archive]) -> list[list[Archive]]:
+    """Return each full archive together with the incremental ones that need it."""
+    groups: list[list[Archive]] = []
+    for archive in archives:
+        if archive.is_full or not groups:
+            groups.append([])
+        groups[-1].append(archive)
+    return groups

@@ -1,0 +1,88 @@
+"""Saves archives into a folder: `etcdctl snapshot save DIR`, with --every, --keep or --incremental.
+
+Without --every it makes one archive, for cron or a systemd timer, and raises an error if that fails. With
+--every it stays, and makes the next archive when the newest one is that old: a restart makes no additional one. If the
+first endpoint does not answer, the next one is asked.
+"""
+
+from __future__ import annotations
+
+import shlex
+import stat
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from etcdkit.admin.access import DEFAULT_LOG, AdminLog, ClusterAccess, access_of
+from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
+from etcdkit.admin.backup.incremental import IncrementalSaver
+from etcdkit.admin.backup.saver import METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver, seconds_until_due
+from etcdkit.admin.errors import AdminError
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+
+def save_archives(
+    client: Client | ClusterAccess,
+    folder: str | Path,
+    settings: BackupSettings = BackupSettings(),  # noqa: B008 (it is frozen)
+    *,
+    is_stopping: Callable[[], bool] = lambda: False,
+    log: AdminLog = DEFAULT_LOG,
+) -> list[Archive]:
+    """Save once, or with `settings.every` until `is_stopping`. Return the folder's archives. Raise AdminError."""
+    saver = Saver(access_of(client), log, _open_folder(Path(folder), settings, log), settings)
+    incremental = IncrementalSaver(saver, is_stopping)
+    try:
+        try:
+            if settings.incremental and settings.every:
+                incremental.run()
+            elif settings.incremental:
+                incremental.save_once()
+            elif settings.every:
+                _save_regularly(saver, settings.every, is_stopping)
+            else:
+                saver.save_full()
+        except AdminError:
+            with saver.tolerated():
+                saver.finish(wait=True)  # An archive that was saved before the failure still goes to --after-save.
+            raise
+        saver.finish(wait=True)
+        if saver.is_after_save_failing:
+            raise AdminError("--after-save has failed: some archives still wait for it")
+        return saver.folder.archives()
+    finally:
+        if incremental.abandoned is None:
+            saver.folder.close()
+        else:
+            incremental.abandoned.add_done_callback(lambda _: saver.folder.close())
+
+
+def _open_folder(path: Path, settings: BackupSettings, log: AdminLog) -> BackupFolder:
+    """Open the folder. If the metrics go into it, other users must be able to list it."""
+    if settings.metrics_file:
+        return BackupFolder(path, FOLDER_MODE)
+    folder = BackupFolder(path, LISTED_FOLDER_MODE)
+    if not path.stat().st_mode & (stat.S_IXGRP | stat.S_IXOTH):
+        log.warn(
+            f"a collector that runs as another user cannot read {path / METRICS_NAME}. Use --metrics-file, or "
+            f"`chmod 755 {shlex.quote(str(path))}`: the archives themselves stay private"
+        )
+    return folder
+
+
+def _save_regularly(saver: Saver, every: float, is_stopping: Callable[[], bool]) -> None:
+    pause = seconds_until_due(saver.folder.archives(), every, time.time())
+    while True:
+        saver.pause(pause, is_stopping)
+        if is_stopping():
+            return
+        pause = min(every, RETRY_SECONDS)
+        with saver.tolerated():
+            try:
+                saver.save_full()
+            finally:
+                pause = max(pause, seconds_until_due(saver.folder.archives(), every, time.time()))

@@ -1,0 +1,229 @@
+"""Makes archives in a folder: full ones here, incremental ones with `incremental.py`.
+
+download or follow > read back > name > --after-save > remove old ones > write metrics
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
+from etcdkit.admin.archive.folder import FIRST_REVISION, Archive, is_pending
+from etcdkit.admin.archive.lineage import ENDED, SAME, LineageVerdict, compare
+from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
+from etcdkit.admin.backup.after_save import AfterSave
+from etcdkit.admin.backup.download import download
+from etcdkit.admin.backup.folder import BackupFolder, reported
+from etcdkit.admin.backup.metrics import Attempt, format_metrics, write_metrics
+from etcdkit.admin.backup.retention import Retention
+from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
+from etcdkit.admin.errors import AdminError, FileError
+from etcdkit.base.errors import EtcdError
+
+METRICS_NAME: Final = "etcd_backup.prom"
+FULL_PART: Final = "full"
+# There is at most one such file of each kind.
+DAMAGED_SUFFIX: Final = ".damaged"
+# The pause after a failure, unless --every is shorter.
+RETRY_SECONDS: Final = 60.0
+# How often a pause looks for the end of --after-save, and for a stop.
+LOOK_SECONDS: Final = 0.2
+WITHOUT_MAJORITY: Final = "a member without a majority answers only `etcdctl snapshot save FILE`"
+
+
+@dataclass(frozen=True, kw_only=True)
+class BackupSettings:
+    """The flags of `etcdctl snapshot save FOLDER`. Times are in seconds."""
+
+    keep: int = 0
+    every: float = 0.0
+    full_every: float = 24 * 3600.0
+    incremental: bool = False
+    after_save: str = ""
+    metrics_file: str = ""
+
+    def __post_init__(self) -> None:
+        if min(self.every, self.full_every, self.keep) < 0:
+            raise ValueError("--every, --full-every and --keep must not be negative")
+
+    @property
+    def retention(self) -> Retention:
+        """Without --every, a timer has a period that is unknown here; --full-every stands for it."""
+        is_all_full = self.every and not self.incremental
+        return Retention(self.keep, self.every if is_all_full else max(self.every, self.full_every))
+
+
+class Saver:
+    """Makes archives in one folder, and keeps its metrics."""
+
+    def __init__(self, access: ClusterAccess, log: AdminLog, folder: BackupFolder, settings: BackupSettings) -> None:
+        self.access = access
+        self.log = log
+        self.settings = settings
+        self.folder = folder
+        self._metrics = Path(settings.metrics_file or folder.path / METRICS_NAME)
+        self._after_save = AfterSave(settings.after_save)
+        self._unfinished: Archive | None = None  # The newest archive, until the steps after its naming are done.
+        self._began = time.monotonic()  # Of the last attempt.
+        self.is_failing = False  # The last attempt has failed.
+        self.is_full_failing = False  # The last full archive has; incremental ones must not hide that.
+        self.is_after_save_failing = False  # Its last round has.
+
+    def save_full(self, *, ends_history: bool = False) -> None:
+        """Make a full archive of the cluster that answers. `ends_history`: it is another one. Raise AdminError."""
+        self.is_full_failing = False
+        with self.attempt():
+            revision = self.download_full(self.access.endpoints)
+            part = self.folder.part(FULL_PART)
+            histories = self.folder.histories()
+            verdict = SAME
+            if histories:
+                verdict = ENDED if ends_history else compare(histories[-1].archives, Archive(0, None, revision, part))
+            with reported(self.folder.journal):
+                self.folder.journal.unlink(missing_ok=True)  # Nothing can prove any more what its revisions meant.
+            self.publish(part, None, revision, verdict=verdict)
+            if not verdict.is_same:
+                cause = "a compaction has left none of its keys, as if " if verdict.is_doubtful else ""
+                self.log.warn(
+                    f"history {histories[-1].number} has ended: {cause}the cluster was restored, emptied or "
+                    "replaced. Its archives are kept"
+                )
+
+    @contextmanager
+    def attempt(self) -> Iterator[None]:
+        """Let the metrics show it if the block raises AdminError."""
+        self._began = time.monotonic()
+        self.is_failing = False
+        try:
+            yield
+        except AdminError:
+            self._fail()
+            raise
+
+    def publish(self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME) -> None:
+        """Name an archive that was read back; `finish` does the rest. Raise AdminError."""
+        is_marked = bool(self._after_save.program)
+        archive = self.folder.publish(part, base, revision, verdict=verdict, is_marked=is_marked)
+        self.log.info(f"Snapshot saved at {archive.path}")
+        if self._unfinished is not None:
+            self._write_metrics()  # A program that hangs shows as archives that wait.
+        self._unfinished = archive
+        self._after_save.begin_round(self.folder.archives())
+
+    def finish(self, *, wait: bool) -> None:
+        """Do what follows the naming of an archive; only with `wait`, wait for --after-save. Raise AdminError."""
+        if self._unfinished is None:
+            return
+        newest, self._unfinished = self._unfinished, None
+        try:
+            with reported(self.folder.path):
+                if not self._after_save.advance(wait=wait):
+                    self._unfinished = newest
+                    return
+            self.is_after_save_failing = False
+        except AdminError:
+            self.is_after_save_failing = True
+            # One old archive that the program always refuses must not fill the disk with all later ones.
+            try:
+                if not is_pending(newest):
+                    self._remove_outdated()
+            finally:
+                self._fail()
+            raise
+        try:
+            self._remove_outdated()
+        except AdminError:
+            self._fail()
+            raise
+        self._write_metrics()
+
+    def poll(self) -> None:
+        """`finish` for a program that goes on after a failure."""
+        with self.tolerated():
+            self.finish(wait=False)
+
+    def pause(self, seconds: float, is_over: Callable[[], bool]) -> None:
+        """Wait, and finish the last archive meanwhile."""
+        deadline = time.monotonic() + seconds
+        self.poll()
+        while not is_over() and (left := deadline - time.monotonic()) > 0:
+            time.sleep(min(left, LOOK_SECONDS))
+            self.poll()
+
+    @contextmanager
+    def tolerated(self) -> Iterator[None]:
+        """Report an AdminError of the block, and go on."""
+        try:
+            yield
+        except AdminError as failure:
+            self.log.error(str(failure))
+
+    def download_full(self, endpoints: Sequence[str]) -> int:
+        """Download the database and check it; return its revision. May run in another thread than the rest."""
+        part = self.folder.part(FULL_PART)
+        self._download(part, endpoints)
+        return max(check_part(part).revision, FIRST_REVISION)
+
+    def _download(self, part: Path, endpoints: Sequence[str]) -> None:
+        """Download the database of the first endpoint that answers."""
+        failure = AdminError("no endpoints are given")
+        for endpoint in endpoints:
+            try:
+                # A snapshot has no time limit, and a member without a leader gives an old one. This read has a limit,
+                # and is answered when the member has what the cluster has agreed on.
+                with self.access.new_client([endpoint]) as client:
+                    client.kv.get(HEALTH_KEY)
+                download(self.access, self.log, endpoint, str(part), self.access.dial_seconds)
+            except EtcdError as error:
+                failure = AdminError(f"{endpoint}: {error} ({WITHOUT_MAJORITY})")
+            except AdminError as error:
+                failure = error
+            else:
+                warn_of_v2_keys(self.access, self.log, endpoint)
+                return
+        raise failure
+
+    def _remove_outdated(self) -> None:
+        for outdated in self.folder.remove_outdated(self.settings.retention):
+            self.log.info(f"Removed {outdated.path}")
+
+    def _fail(self) -> None:
+        self.is_failing = True
+        with self.tolerated():  # The first failure is the one to report.
+            self._write_metrics()
+
+    def _write_metrics(self) -> None:
+        has_failed = self.is_failing or self.is_full_failing or self.is_after_save_failing
+        attempt = Attempt(time.time(), time.monotonic() - self._began, not has_failed)
+        try:
+            write_metrics(self._metrics, format_metrics(attempt, self.folder.histories()))
+        except OSError as error:
+            raise FileError(f"cannot write {self._metrics}: {(error.strerror or '').lower()}") from None
+
+
+def seconds_until_due(archives: Sequence[Archive], every: float, now: float) -> float:
+    """Return how long to wait until the newest archive is `every` seconds old."""
+    if not archives:
+        return 0.0
+    # A clock that was set back must not put the next archive off for longer than usual.
+    return min(max(archives[-1].time_ms / 1000 + every - now, 0.0), every)
+
+
+def check_part(part: Path) -> ArchiveSummary:
+    """Read an archive back. If it is damaged, keep it under another name and raise AdminError.
+
+    The damage may be that of the member's database, and then this copy is better than none.
+    """
+    try:
+        return verify_archive(part)
+    except ArchiveDamaged as error:
+        kept = part.with_suffix(DAMAGED_SUFFIX)
+        with reported(part):
+            os.replace(part, kept)
+        raise AdminError(f"the snapshot is damaged: {error}; it was kept as {kept}") from None

@@ -1,0 +1,62 @@
+"""Reads a member's /metrics."""
+
+from __future__ import annotations
+
+import re
+from math import inf
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, V2Response, exchange
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.embed.settings.urls import Url
+
+if TYPE_CHECKING:
+    import ssl
+
+METRIC: Final = "process_resident_memory_bytes"
+# The name, the value of the last label if there is one, and the number.
+_SAMPLE: Final = re.compile(r'(\w+)(?:\{.*="((?:[^"\\]|\\.)*)"\})? (-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]{1,2})?)')
+
+
+class NoMetrics(Exception):
+    """The member did not tell it; the text is etcdctl's."""
+
+
+def read_resident_bytes(text: str, context: ssl.SSLContext | None, *, seconds: float) -> float:
+    """Ask the endpoint `text`; wait for `seconds` at most. Raise NoMetrics."""
+    found = parse_metrics(fetch_metrics(text, context, seconds=seconds).body).get(METRIC, {}).get("")
+    if found is None:
+        raise NoMetrics(f"could not find: {METRIC}")
+    return found
+
+
+def parse_metrics(body: bytes) -> dict[str, dict[str, float]]:
+    """Return the finite numbers by name, then by the value of their last label; by "" if they have none."""
+    metrics: dict[str, dict[str, float]] = {}
+    for line in body.decode("utf-8", "replace").split("\n"):
+        if sample := _SAMPLE.fullmatch(line):
+            metrics.setdefault(sample[1], {})[sample[2] or ""] = float(sample[3])
+    return metrics
+
+
+def fetch_metrics(text: str, context: ssl.SSLContext | None, *, seconds: float) -> V2Response:
+    """Return the response of the endpoint `text`, also with an error status. Raise NoMetrics."""
+    endpoint = Endpoint(text)
+    scheme = "https" if endpoint.uses_tls(context is not None) else "http"
+    if endpoint.network == "unix":
+        scheme = "unixs" if scheme == "https" else "unix"
+    url = Url(scheme, endpoint.shown, "")
+    until = monotonic() + seconds
+
+    def tls(host: str) -> tuple[ssl.SSLContext, str]:
+        from etcdkit.client.tls import default_context
+
+        chosen = context or default_context()
+        chosen.set_alpn_protocols(["http/1.1"])  # gRPC clients share the context, and choose HTTP/2 at each connect
+        return chosen, host
+
+    try:
+        return exchange(url, HttpMessage("GET", "/metrics"), limits=Limits(until, until, inf), tls=tls)
+    except (NoResponse, TimeoutError) as error:
+        raise NoMetrics(f"fetch error: {error}") from None

@@ -1,0 +1,232 @@
+"""Makes a snapshot of a state that a cluster had: `snapshot restore DIR --at TIME | --revision N | --history N`.
+
+    folder > one history > a revision > the archives that lead there > one full archive > the usual restore
+
+Rules
+  * If the point can mean two histories, or a time that the archives do not cover, nothing is restored.
+  * What is uncertain about the result is reported as a warning.
+"""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from etcdkit.admin.access import AdminLog
+from etcdkit.admin.archive.folder import Archive, append_digest, list_archives
+from etcdkit.admin.archive.history import (
+    History,
+    NotArchived,
+    find_record,
+    first_revision,
+    last_revision,
+    plan_restore,
+)
+from etcdkit.admin.archive.key_state import read_fingerprints, read_state
+from etcdkit.admin.archive.lineage import read_compact_revision, read_histories
+from etcdkit.admin.archive.overview import describe_history
+from etcdkit.admin.archive.replay import ENDED_LEASE_SECONDS, ArchiveReplay
+from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
+from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.bolt.rewrite import rewrite_bolt
+
+STILL_RUNNING: Final = "An archiver that still runs saves what it has seen since when it is stopped"
+
+
+@dataclass(frozen=True, kw_only=True)
+class PointInTime:
+    """A state in a folder of archives. Without a time and a revision, it is the last one."""
+
+    at: datetime | None = None
+    revision: int = 0
+    history: int | None = None
+
+    def __post_init__(self) -> None:
+        if self.at is not None and (self.revision or self.at.tzinfo is None):
+            raise ValueError("`at` needs a time zone, and no `revision` beside it")
+        if self.revision < 0:
+            raise ValueError("--revision must not be negative")
+
+
+class RestorePoint(NamedTuple):
+    """The revision of a history that is to be restored."""
+
+    history: History
+    revision: int
+
+
+def check_is_whole(path: str) -> None:
+    """Raise AdminError if the argument of a plain restore is an incremental archive, or a folder of archives."""
+    with suppress(OSError):
+        if list_archives(Path(path)) and not os.path.exists(os.path.join(path, "member")):
+            raise AdminError(f"{path} is a folder of archives: `etcdutl snapshot restore` needs --at or --revision")
+    with suppress(StorageError), BoltReader(path) as reader:
+        if TIMES_BUCKET in reader.bucket_names():
+            raise AdminError("this archive has only what changed: restore its folder, with --at or --revision")
+
+
+@contextmanager
+def snapshot_at(folder: Path, point: PointInTime, data_dir: Path, log: AdminLog) -> Iterator[Path]:
+    """Report what is restored, and yield a full archive of it, which exists inside the block. Raise AdminError."""
+    try:
+        history, revision = choose_point(folder, point, log)
+        chain = plan_restore(history.archives, revision, read_compact_revision)
+        check_chain(chain, log)
+        with _scratch_folder(data_dir) as scratch:
+            yield build_snapshot(chain, revision, scratch / "snapshot.db", log)
+    except StorageError as error:
+        raise AdminError(str(error)) from None
+    except OSError as error:
+        raise AdminError(f"{error.filename or data_dir}: {(error.strerror or '').lower()}") from None
+
+
+@contextmanager
+def _scratch_folder(data_dir: Path) -> Iterator[Path]:
+    """Yield a temporary folder inside the data directory: the user may have no right to write anywhere else."""
+    missing = [path for path in (data_dir, *data_dir.parents) if not path.exists()]
+    try:
+        for path in reversed(missing):
+            path.mkdir(mode=0o700, exist_ok=True)
+        with tempfile.TemporaryDirectory(prefix="etcd-restore-", dir=data_dir) as temporary:
+            yield Path(temporary)
+    except BaseException:
+        for path in missing:
+            with suppress(OSError):
+                path.rmdir()
+        raise
+
+
+def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> RestorePoint:
+    """Return what is wanted, and report it. Raise NotArchived, OSError or StorageError."""
+    histories = read_histories(folder)
+    if not histories:
+        raise NotArchived(f"{folder} has no archives of `etcdctl snapshot save --keep`")
+    allowed = histories
+    if wanted.history is not None:
+        allowed = [history for history in histories if history.number == wanted.history]
+        if not allowed:
+            raise NotArchived(f"there is no history {wanted.history}:{_listed(histories, histories)}")
+    if wanted.at is not None:
+        point = _choose_by_time(allowed, histories, round(wanted.at.timestamp() * 1000), log)
+    else:
+        point = _choose_by_revision(allowed, histories, wanted.revision, log)
+    if len(histories) > 1:
+        log.info(f"It is from {describe_history(point.history, histories)}")
+    return point
+
+
+def _choose_by_revision(
+    allowed: Sequence[History], histories: Sequence[History], revision: int, log: AdminLog
+) -> RestorePoint:
+    """Revision 0 is the last one."""
+    found = allowed
+    if revision and len(allowed) > 1:
+        found = [history for history in allowed if _had_revision(history.archives, revision)]
+        if not found:
+            raise NotArchived(f"revision {revision} is not in the archives:{_listed(allowed, histories)}")
+    history = _only_one(found, histories, f"revision {revision}" if revision else "the last revision")
+    revision = revision or last_revision(history.archives)
+    log.info(f"Restoring revision {revision}")
+    return RestorePoint(history, revision)
+
+
+def _had_revision(archives: Sequence[Archive], revision: int) -> bool:
+    """Return whether a history may be meant by a revision, also if the revision lies in a gap between its archives."""
+    if revision >= first_revision(archives):
+        return revision <= last_revision(archives)
+    try:
+        return bool(plan_restore(archives, revision, read_compact_revision))
+    except NotArchived:
+        return False
+
+
+def _choose_by_time(
+    allowed: Sequence[History], histories: Sequence[History], time_ms: int, log: AdminLog
+) -> RestorePoint:
+    """Take the last revision that was recorded up to a time."""
+    found, covered = [], ""
+    records = {history.number: read_records(history.archives) for history in allowed}
+    for history in allowed:
+        times = [record.time_ms for record in records[history.number]]
+        if times:
+            span = f"{format_time(min(times))} to {format_time(max(times))}"
+            covered += f"\n  history {history.number} covers {span}, up to revision {last_revision(history.archives)}"
+            if min(times) <= time_ms <= max(times):
+                found.append(history)
+    if not found:
+        is_later = time_ms > histories[-1].archives[0].time_ms
+        hint = f"\n{STILL_RUNNING}." if is_later else ""
+        raise NotArchived(f"the archives do not cover {format_time(time_ms)}:{covered}{hint}")
+    history = _only_one(found, histories, format_time(time_ms))
+    record = find_record(records[history.number], time_ms)
+    assert record is not None
+    check_is_covered(records[history.number], record, time_ms)
+    log.info(f"Restoring revision {record.revision}, recorded at {format_time(record.time_ms)}")
+    if doubt := describe_doubt(records[history.number], record, time_ms):
+        log.warn(doubt)
+    return RestorePoint(history, record.revision)
+
+
+def _only_one(found: Sequence[History], histories: Sequence[History], what: str) -> History:
+    if len(found) > 1:
+        raise NotArchived(f"{what} can mean {len(found)} histories; choose with --history:{_listed(found, histories)}")
+    return found[0]
+
+
+def _listed(some: Sequence[History], histories: Sequence[History]) -> str:
+    return "".join(f"\n  {describe_history(history, histories)}" for history in some)
+
+
+def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
+    """Check that the archives are sound and belong together. Raise ArchiveDamaged or StorageError."""
+    for archive in chain:
+        log.info(f"Reading {archive.path}")
+        try:
+            verify_archive(archive.path)
+        except ArchiveDamaged as error:
+            raise ArchiveDamaged(f"{archive.path} is damaged: {error}") from None
+    if len(chain) == 1:
+        return
+    read_state(chain)
+    unproven = [archive for archive in chain[1:] if read_fingerprints(archive) is None]
+    if unproven:
+        _check_revisions_grow(unproven)
+        log.warn(
+            f"an older version wrote {len(unproven)} of these archives, from {unproven[0].path.name} on. "
+            "If the cluster was restored in that time, they may mix two histories"
+        )
+    log.info(f"Users and roles are those of {format_time(chain[0].time_ms)}")
+
+
+def _check_revisions_grow(archives: Sequence[Archive]) -> None:
+    """Raise ArchiveDamaged if the archiver's reads show that the cluster went back while it was followed."""
+    reached = 0
+    for archive in archives:
+        for record in read_noted(archive):
+            if record.revision < reached:
+                raise ArchiveDamaged(
+                    f"{archive.path} mixes two histories: the cluster went back from revision {reached} to "
+                    f"{record.revision} before {format_time(record.time_ms)}"
+                )
+            reached = record.revision
+
+
+def build_snapshot(chain: Sequence[Archive], revision: int, target: Path, log: AdminLog) -> Path:
+    """Write a full archive with the state at a revision. Raise ArchiveDamaged, StorageError or OSError."""
+    with BoltReader(chain[0].path) as base:
+        replay = ArchiveReplay(base, chain, revision)
+        rewrite_bolt(replay, target, {})
+    if replay.guessed_leases:
+        count, example = len(replay.guessed_leases), replay.guessed_leases[0]
+        log.warn(f"the archives lack the TTL of {count} leases, such as {example:x}: they get {ENDED_LEASE_SECONDS} s")
+    append_digest(target)
+    return target

@@ -1,0 +1,131 @@
+"""`snapshot restore`: checks the settings, and reports errors with etcd's texts.
+
+`etcdkit.server.bootstrap.from_snapshot` does the work.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from etcdkit.admin.access import DEFAULT_LOG, AdminLog
+from etcdkit.admin.advice import check_not_left_behind
+from etcdkit.admin.errors import AdminError, InvalidDatabase
+from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
+from etcdkit.admin.rescue_report import report_of
+from etcdkit.base.invariant import StorageError
+from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
+from etcdkit.embed.settings.initial_cluster import check_initial_cluster
+from etcdkit.embed.settings.urls import UrlError, parse_urls
+from etcdkit.server.bootstrap import from_snapshot
+from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
+from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.state.members import Member
+from etcdkit.storage.bolt.pages import BoltError
+
+# A member's start adds this prefix; the restore of 3.5 does not.
+START_PREFIX: Final = "error setting up initial cluster: "
+
+
+@dataclass(frozen=True, kw_only=True)
+class RestoreSettings:
+    """The flags of `etcdutl snapshot restore`. With `bump_revision`, the new revision is marked as compacted."""
+
+    name: str = "default"
+    initial_cluster: str = "default=http://localhost:2380"
+    initial_advertise_peer_urls: str = "http://localhost:2380"
+    initial_cluster_token: str = "etcd-cluster"
+    wal_dir: str = ""
+    bump_revision: int = 0
+    skip_hash_check: bool = False
+    from_wal_dir: str = ""
+    apply_uncertain: bool = False
+
+
+def restore(
+    source: str | Path,
+    data_dir: str | Path,
+    settings: RestoreSettings = RestoreSettings(),  # noqa: B008 (it is frozen)
+    *,
+    point: PointInTime | None = None,
+    log: AdminLog = DEFAULT_LOG,
+) -> None:
+    """Make a data directory of a snapshot, a stopped member, or a `point` in a folder of archives. Raise AdminError."""
+    source, data_dir = str(source), str(data_dir)
+    if point is None:
+        check_is_whole(source)
+    check_not_left_behind(source)
+    new_cluster = _plan(settings)
+    wal_dir = settings.wal_dir or os.path.normpath(os.path.join(data_dir, "member", "wal"))
+    _check_folders(data_dir, wal_dir)
+    with snapshot_at(Path(source), point, Path(data_dir), log) if point else nullcontext(source) as snapshot:
+        snap_dir = os.path.normpath(os.path.join(data_dir, "member", "snap"))
+        places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
+        log.step("restoring snapshot", places)
+        _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
+        log.step("restored snapshot", places)
+
+
+def _plan(settings: RestoreSettings) -> NewCluster:
+    try:
+        config = Config(
+            name=settings.name,
+            initial_cluster=settings.initial_cluster,
+            initial_cluster_token=settings.initial_cluster_token,
+            initial_advertise_peer_urls=parse_urls(settings.initial_advertise_peer_urls),
+        )
+        urls_by_name = check_initial_cluster(config)
+    except (UrlError, StartError) as error:
+        raise AdminError(str(error).removeprefix(START_PREFIX)) from None
+    return plan_new_cluster(urls_by_name, settings.name, settings.initial_cluster_token)
+
+
+def _check_folders(data_dir: str, wal_dir: str) -> None:
+    try:
+        is_free = not os.path.lexists(data_dir) or not os.listdir(data_dir)
+    except OSError:
+        is_free = False
+    if not is_free:
+        raise AdminError(f'data-dir "{data_dir}" not empty or could not be read')
+    if os.path.lexists(wal_dir):
+        raise AdminError(f'wal-dir "{wal_dir}" exists')
+
+
+def _write(
+    snapshot: str, data_dir: Path, wal_dir: Path, new_cluster: NewCluster, settings: RestoreSettings, log: AdminLog
+) -> None:
+    def log_bump(latest: int, raised: int) -> None:
+        fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}
+        log.step("bumping latest revision", fields)
+        log.step("marking revision compacted", {"revision": raised})
+
+    def log_member(member: Member) -> None:
+        ids = {"cluster-id": f"{new_cluster.cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member.id:x}"}
+        log.step("added member", {**ids, "added-peer-peer-urls": list(member.peer_urls)})
+
+    try:
+        from_snapshot.restore(
+            Path(snapshot),
+            new_cluster,
+            data_dir=data_dir,
+            wal_dir=wal_dir,
+            check_hash=not settings.skip_hash_check,
+            bump_revision=settings.bump_revision,
+            on_bump=log_bump,
+            on_rescued=lambda rescued: log.rescued(report_of(rescued)),
+            source_wal_dir=Path(settings.from_wal_dir) if settings.from_wal_dir else None,
+            apply_uncertain=settings.apply_uncertain,
+            on_database=lambda: log.step("Trimming membership information from the backend...", {}),
+            on_member=log_member,
+        )
+    except BoltError as error:
+        raise InvalidDatabase(f"failed to open database: {error}") from None
+    except (ArchiveRefused, StorageError) as error:
+        raise AdminError(str(error)) from None
+    except OSError as error:
+        step = "open" if error.filename == snapshot else "mkdir"
+        raise AdminError(f"{step} {error.filename}: {(error.strerror or '').lower()}") from None

@@ -1,0 +1,191 @@
+"""Rolling defragmentation: one member after the other, the leader last, and only while all members are healthy.
+
+A member does not answer while it defragments its database. If another one is down meanwhile, the cluster may have no
+majority. So the members are checked before each step, and the leader is the last one: the fewer elections, the better.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from etcdkit.admin.access import DEFAULT_LOG, HEALTH_KEY, AdminLog, ClusterAccess, access_of
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.errors import EtcdError, PermissionDenied
+from etcdkit.base.go_text import human_bytes
+from etcdkit.base.ids import format_id
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+# After a defragmentation, a member may need a moment, or the cluster an election.
+HEALTHY_SECONDS: Final = 60.0
+LOOK_SECONDS: Final = 0.5
+
+_MIN_FREE: Final = re.compile(r"(\d+(?:\.\d+)?) ?(%|B|[kKMGT]i?B|)")
+_UNIT_BYTES: Final = {"": 1, "B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12} | {
+    f"{letter}iB": 1024**power for power, letter in enumerate("KMGT", 1)
+}
+
+
+class MemberState(NamedTuple):
+    """What one member says about itself."""
+
+    member_id: int
+    endpoint: str
+    is_leader: bool = False
+    total_bytes: int = 0
+    used_bytes: int = 0
+    problem: str = ""  # Why it is not healthy; empty if it is.
+
+    @property
+    def free_bytes(self) -> int:
+        return max(self.total_bytes - self.used_bytes, 0)
+
+
+class MinFree(NamedTuple):
+    """How much a member must have to gain: so many bytes, or so many percent of its database."""
+
+    amount: float
+    is_percent: bool
+
+    def is_reached(self, member: MemberState) -> bool:
+        needed = self.amount * member.total_bytes / 100 if self.is_percent else self.amount
+        return member.free_bytes >= needed
+
+
+def parse_min_free(text: str) -> MinFree:
+    """Return the value of --min-free: `10%`, `200MB`, `1GiB`. Raise ValueError."""
+    match = _MIN_FREE.fullmatch(text)
+    if match is None or (match[2] not in _UNIT_BYTES and match[2] != "%"):
+        raise ValueError(f"invalid size {text!r}: give a percentage or a size, such as 10% or 200MB")
+    return MinFree(float(match[1]) * _UNIT_BYTES.get(match[2], 1), match[2] == "%")
+
+
+def list_problems(members: Sequence[MemberState]) -> list[str]:
+    """Return why it is not safe to stop a member for a while; empty if it is."""
+    return [f"member[{member.endpoint}] {member.problem}" for member in members if member.problem]
+
+
+def choose_next(members: Sequence[MemberState], done: Collection[int]) -> MemberState | None:
+    """Return the next member, or None after the last one. Who leads may have changed since the last step."""
+    left = [member for member in members if member.member_id not in done]
+    return min(left, key=lambda member: member.is_leader, default=None)
+
+
+def defragment(
+    client: Client | ClusterAccess, *, min_free: str = "0", disarm: bool = False, log: AdminLog = DEFAULT_LOG
+) -> dict[str, int]:
+    """Defragment each member that has `min_free` to gain. Return the new sizes by endpoint. Raise AdminError."""
+    access, least = access_of(client), parse_min_free(min_free)
+    done: set[int] = set()
+    sizes = {}
+    with access.new_client(access.endpoints) as cluster:
+        members = _check_members(access, cluster, 0.0)
+        for learner in _list_learners(cluster):
+            log.info(f"Skipped etcd member[{learner}]: a learner cannot be defragmented")
+        if _list_full(cluster):
+            # Such a cluster takes no writes, and without them members do not report the space that a compaction freed.
+            least = MinFree(0, False)
+        while (member := choose_next(members, done)) is not None:
+            done.add(member.member_id)
+            free, total = human_bytes(member.free_bytes), human_bytes(member.total_bytes)
+            if not least.is_reached(member):
+                log.info(f"Skipped etcd member[{member.endpoint}]: only {free} of {total} are free")
+                continue
+            sizes[member.endpoint] = after = _defragment(access, member.endpoint)
+            log.info(f"Finished defragmenting etcd member[{member.endpoint}]: {total} -> {human_bytes(after)}")
+            members = _check_members(access, cluster, HEALTHY_SECONDS)
+        if disarm:
+            _disarm(cluster, log)
+    return sizes
+
+
+def _defragment(access: ClusterAccess, endpoint: str) -> int:
+    with access.new_client([endpoint]) as client:
+        try:
+            # No time limit: the member would go on after it, and the next one would begin at the same time.
+            client.maintenance.defragment(timeout=None)
+            return client.maintenance.status().dbSize
+        except EtcdError as error:
+            raise AdminError(f"failed to defragment etcd member[{endpoint}], and stopped: {error}") from None
+
+
+def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: float) -> list[MemberState]:
+    """Return all voters, when all are healthy. Raise AdminError if that takes too long.
+
+    Learners are no part of a majority, so their health does not matter here.
+    """
+    deadline = time.monotonic() + patience_seconds
+    while True:
+        try:
+            found = [member for member in cluster.cluster.member_list().members if not member.isLearner]
+            corrupt = {alarm.memberID for alarm in cluster.maintenance.alarms().alarms if alarm.alarm == rpc.CORRUPT}
+            members = [_ask_member(access, member, member.ID in corrupt) for member in found]
+            problems = list_problems(members)
+        except EtcdError as error:
+            problems = [f"no member answers: {error}"]
+        if not problems:
+            return members
+        if time.monotonic() >= deadline:
+            raise AdminError(f"not all members are healthy, so none is defragmented now: {'; '.join(problems)}")
+        time.sleep(LOOK_SECONDS)
+
+
+def _ask_member(access: ClusterAccess, member: rpc.Member, is_corrupt: bool) -> MemberState:
+    if not member.clientURLs:
+        return MemberState(member.ID, format_id(member.ID), problem="has never started")
+    endpoint = member.clientURLs[0]
+    client = access.new_client([endpoint])
+    problem = "has the alarm CORRUPT" if is_corrupt else ""
+    try:
+        status = client.maintenance.status()
+        if not status.leader:
+            problem = "has no leader"
+        _read(client)
+    except EtcdError as error:
+        return MemberState(member.ID, endpoint, problem=f"does not answer: {error}")
+    finally:
+        client.close()
+    is_leader = status.leader == member.ID
+    return MemberState(member.ID, endpoint, is_leader, status.dbSize, status.dbSizeInUse, problem)
+
+
+def _read(client: RpcClient) -> None:
+    """Read a key. A member answers when it has applied what the cluster has agreed on."""
+    try:
+        client.kv.get(HEALTH_KEY)
+    except PermissionDenied:
+        pass
+
+
+def _list_learners(cluster: RpcClient) -> list[str]:
+    """Return the endpoint of each learner, or its id if it has never started."""
+    try:
+        members = cluster.cluster.member_list().members
+    except EtcdError as error:
+        raise AdminError(f"failed to list members: {error}") from None
+    return [next(iter(member.clientURLs), format_id(member.ID)) for member in members if member.isLearner]
+
+
+def _list_full(cluster: RpcClient) -> list[int]:
+    """Return the members that have raised NOSPACE."""
+    try:
+        alarms = cluster.maintenance.alarms().alarms
+    except EtcdError as error:
+        raise AdminError(f"failed to list alarms: {error}") from None
+    return [alarm.memberID for alarm in alarms if alarm.alarm == rpc.NOSPACE]
+
+
+def _disarm(cluster: RpcClient, log: AdminLog) -> None:
+    """Disarm NOSPACE, and no other alarm."""
+    for member_id in _list_full(cluster):
+        try:
+            cluster.maintenance.disarm(member_id, rpc.NOSPACE)
+        except EtcdError as error:
+            raise AdminError(f"failed to disarm NOSPACE: {error}") from None
+        log.info(f"Disarmed NOSPACE of member {format_id(member_id)}")

@@ -1,0 +1,42 @@
+"""The metrics file, in the text format of Prometheus."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.archive.history import History
+from etcdkit.admin.backup.metrics import Attempt, format_metrics, write_metrics
+
+
+def values_of(text: str) -> dict[str, float]:
+    return {name: float(value) for name, value in re.findall(r"(?m)^etcd_backup_(\w+) (\S+)$", text)}
+
+
+def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> None:
+    (tmp_path / "new").write_bytes(b"12345")
+    archives = [Archive(1000, None, 3, tmp_path / "old"), Archive(2500, None, 7, tmp_path / "new")]
+
+    text = format_metrics(Attempt(9.0, 1.5, False), [History(4, archives)])
+
+    assert values_of(text) == {
+        "last_attempt_timestamp_seconds": 9,
+        "last_attempt_successful": 0,
+        "last_attempt_duration_seconds": 1.5,
+        "archives": 2,
+        "archives_pending": 0,
+        "history": 4,
+        "newest_timestamp_seconds": 2.5,
+        "newest_size_bytes": 5,
+        "newest_revision": 7,
+    }
+    assert len(re.findall(r"(?m)^# TYPE \w+ gauge$", text)) == 9
+
+
+def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
+    write_metrics(tmp_path / "x.prom", format_metrics(Attempt(1.0, 1.0, False), []))
+    write_metrics(tmp_path / "x.prom", "new\n")
+    assert (tmp_path / "x.prom").read_text() == "new\n"
+    assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
+    assert (tmp_path / "x.prom").stat().st_mode & 0o777 == 0o644
