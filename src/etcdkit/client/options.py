@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.go_text import TRUE_TEXTS
@@ -32,8 +32,13 @@ class Options:
 
     endpoints: tuple[str, ...]
     user: bytes
-    password: bytes
+    password: bytes = field(repr=False)
     ssl_context: ssl.SSLContext | None
+    # What `ssl_context` was made of.
+    ca: str
+    cert: str
+    key: str
+    is_insecure: bool
     space: Space
     timeout: float | None
 
@@ -84,6 +89,10 @@ def make_options(
         user=name,
         password=secret,
         ssl_context=make_ssl_context(ca, cert, key, is_insecure=is_insecure) if ca or cert or is_insecure else None,
+        ca=ca,
+        cert=cert,
+        key=key,
+        is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
     )

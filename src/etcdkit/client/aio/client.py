@@ -72,6 +72,7 @@ class AsyncClient:
         options = make_options(
             endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
         )
+        self.options = options
         self.space = options.space
         self._connections = AsyncConnections(options)
         self.cluster = AsyncCluster(self)

@@ -73,6 +73,7 @@ class Client:
         options = make_options(
             endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
         )
+        self.options = options
         self.space = options.space
         self._connections = Connections(options)
         self.cluster = Cluster(self)
