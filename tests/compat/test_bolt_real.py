@@ -7,7 +7,6 @@ import http.client
 import json
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -28,6 +27,7 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.records import decode_lease, decode_lease_id, encode_alarm
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_tombstone
 from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.exports import export_to_file
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
 
@@ -171,15 +171,6 @@ def live_keys(items: list[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
     return live
 
 
-def export(backend: Backend, path: Path) -> Path:
-    job = backend.start_export(path)
-    while not job.poll():
-        backend.poll(time.monotonic())
-    assert job.size == path.stat().st_size
-    assert job.index == backend.consistent_index
-    return path
-
-
 def restore(snapshot: Path, filled: Filled, data_dir: Path) -> None:
     etcdutl(
         "snapshot", "restore", snapshot, "--skip-hash-check", "--data-dir", data_dir,
@@ -218,7 +209,7 @@ def test_hash_after_take_over_is_the_real_one(filled: Filled, backend: Backend) 
 
 
 def test_an_export_right_after_take_over_is_the_same_data(filled: Filled, backend: Backend, tmp_path: Path) -> None:
-    path = export(backend, tmp_path / "export.db")
+    path = export_to_file(backend, tmp_path / "export.db")
     ours, theirs = status_of(path), status_of(filled.db)
     assert json.loads(etcdutl("snapshot", "status", path, "-w", "json")) == ours
     assert {**ours, "totalSize": 0} == {**theirs, "totalSize": 0}
@@ -226,7 +217,7 @@ def test_an_export_right_after_take_over_is_the_same_data(filled: Filled, backen
 
 def test_a_real_etcd_serves_our_export(filled: Filled, backend: Backend, tmp_path: Path) -> None:
     """Restored, started, defragmented, started again: same keys, same HashKV, and it takes writes."""
-    snapshot = export(backend, tmp_path / "export.db")
+    snapshot = export_to_file(backend, tmp_path / "export.db")
     data_dir = tmp_path / "restored"
     restore(snapshot, filled, data_dir)
 
@@ -255,7 +246,7 @@ def test_writes_of_ours_reach_the_export_and_the_real_etcd(filled: Filled, backe
         backend.put(buckets.KEY, encode_revision(main + number, 0), kv.SerializeToString())
         backend.end_entry(backend.consistent_index + 1, backend.term)
         values[key] = value
-    snapshot = export(backend, tmp_path / "export.db")
+    snapshot = export_to_file(backend, tmp_path / "export.db")
     assert json.loads(etcdutl("snapshot", "status", snapshot, "-w", "json")) == status_of(snapshot)
     data_dir = tmp_path / "restored"
     restore(snapshot, filled, data_dir)

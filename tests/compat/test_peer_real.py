@@ -25,6 +25,7 @@ from etcdkit.raft.constants import (
 )
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.transport.peer import Timeouts
+from tests.exports import BytesDatabase
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run, until
@@ -217,15 +218,14 @@ def test_our_snapshot_is_kept_by_a_go_member(tmp_path: Path) -> None:
     async def body() -> None:
         with start_reference_etcd(tmp_path, flags=QUICK_ETCD) as real:
             ours, _, real_id = await join(real, tmp_path)
-            database = tmp_path / "db"
-            database.write_bytes(b"database" * 500_000)
+            database = b"database" * 500_000
             done: list[bool] = []
             message = Message(MSG_SNAP, real_id, ours.member_id, 1, snapshot=Snapshot(b"{}", 0xABC, 1))
-            ours.network.send_snapshot(message, str(database), database.stat().st_size, done.append)
+            ours.network.send_snapshot(message, BytesDatabase(database), done.append)
             await until(lambda: done)
             assert done == [True]
             kept = real.data_dir / "member" / "snap" / "0000000000000abc.snap.db"
-            assert kept.read_bytes() == database.read_bytes()
+            assert kept.read_bytes() == database
             await ours.stop()
 
     run(body())

@@ -18,6 +18,7 @@ from etcdkit.server.membership.peers import Peers
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.backend_jobs import wait_job
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
@@ -193,24 +194,24 @@ async def export_during_replay(self: SnapshotSender, message: Message) -> None:
 right_send = SnapshotSender.send
 
 
-async def note_later_index(self: SnapshotSender, message: Message, path: Path) -> int:
+async def note_later_index(self: SnapshotSender, message: Message) -> ExportStream:
     """The index is that of the end of the export, the database that of its beginning."""
-    size_bytes = await right_export(self, message, path)
+    export = await right_export(self, message)
     assert message.snapshot is not None
     index, term = self._backend.consistent_index, self._raft.applied_term
     message.snapshot = Snapshot(message.snapshot.data, index, term, self._raft.conf_state)
-    return size_bytes
+    return export
 
 
-async def save_later_v2_store(self: SnapshotSender, message: Message, path: Path) -> int:
+async def save_later_v2_store(self: SnapshotSender, message: Message) -> ExportStream:
     """The v2 store is newer than the database."""
-    size_bytes = await right_export(self, message, path)
+    export = await right_export(self, message)
     assert message.snapshot is not None
     moment = self._v2store.begin_save()
     while not moment.step():
         continue
     message.snapshot.data = moment.data()
-    return size_bytes
+    return export
 
 
 right_export = SnapshotSender._export

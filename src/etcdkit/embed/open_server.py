@@ -36,7 +36,6 @@ from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.core_wait import read_waited_seconds
 from etcdkit.server.environment import Environment
 from etcdkit.server.server import Server
-from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.storage.backend import Backend
@@ -80,7 +79,6 @@ def open_server(
         waited_for_core=read_waited_seconds,
         random=random.Random(),
         disk=disk,
-        scratch=ScratchFolder(folders.snap),
         connect=lambda receiver: _connect(config, loop, recovered, receiver, folders, tls, log),
         fetch=fetch if tls is None else tls.fetch,
         log=log,

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.membership.leader_view import PeerFetch
-from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.state.mvcc.answer import SLICE_KVS
 from etcdkit.transport.peer import PeerNetwork
 from etcdkit.transport.peer.receiver import Receiver
@@ -28,7 +27,6 @@ class Environment:
     stopwatch: Callable[[], float]  # seconds, for short durations
     random: random.Random
     disk: DiskThread  # runs blocking jobs, one after the other
-    scratch: ScratchFolder
     connect: Callable[[Receiver], PeerNetwork]  # makes the connections to the other members
     fetch: PeerFetch  # sends an HTTP request to another member's peer port
     log: logging.Logger

@@ -15,19 +15,11 @@ from etcdkit.storage.backend.jobs import JobError
 
 
 class VirtualExport:
-    """Copies the tables at the next entry boundary; the file is complete after the time of a commit."""
+    """Copies the tables at the next entry boundary; they are ready after the time of a commit."""
 
-    def __init__(
-        self,
-        backend: VirtualBackend,
-        files: dict[str, Tables],
-        path: str,
-        on_decided: Callable[[], None] | None,
-        seconds: float,
-    ) -> None:
+    def __init__(self, backend: VirtualBackend, on_decided: Callable[[], None] | None, seconds: float) -> None:
         self._backend = backend
-        self._files = files
-        self._path = path
+        self.tables: Tables | None = None
         self._on_decided = on_decided
         self._seconds = seconds
         self._done_at: float | None = None
@@ -40,7 +32,11 @@ class VirtualExport:
     def poll_end(self) -> bool:
         return self.poll()
 
-    def cancel(self) -> None:
+    @property
+    def stream(self) -> NoReturn:
+        raise JobError("export: the virtual network carries the tables, not their bytes")
+
+    def close(self) -> None:
         self._is_cancelled = True
 
     def step(self) -> bool:
@@ -51,7 +47,7 @@ class VirtualExport:
             return False
         if self._on_decided is not None:
             self._on_decided()
-        self._files[self._path] = self._backend.database.copy_tables()
+        self.tables = self._backend.database.copy_tables()
         self._done_at = self._backend.now + self._seconds
         return True
 
@@ -103,8 +99,8 @@ class JobBackend(VirtualBackend):
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
 
-    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> VirtualExport:
-        job = VirtualExport(self, self._disk.scratch, str(target), on_decided, self._commit_seconds)
+    def start_export(self, on_decided: Callable[[], None] | None = None) -> VirtualExport:
+        job = VirtualExport(self, on_decided, self._commit_seconds)
         self.add_job(job)
         return job
 

@@ -3,7 +3,6 @@
     segments     WAL segments with real bytes, read by the real reader (storage.wal.reader)
     snapshots    `.snap` files: whole or absent, since they are written atomically
     received     `.snap.db` files
-    scratch      exported snapshots on their way to followers
     database     the store, see sim.backend
 
 If only the process is killed, everything that it wrote stays.
@@ -14,7 +13,6 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
@@ -40,23 +38,12 @@ class Disk:
     snapshots: dict[int, Snapshot] = field(default_factory=dict)  # by index
     received: dict[int, Tables] = field(default_factory=dict)  # by index
     database: Database = field(default_factory=Database)
-    scratch: dict[str, Tables] = field(default_factory=dict)  # by path
     remotes: tuple[Member, ...] = ()  # members of the cluster that this one joins
     cluster_id: int = CLUSTER_ID
-    _files_made: int = 0
 
     def adopt(self, database: Database) -> None:
         """A received snapshot replaced the database."""
         self.database = database
-
-    def make_file(self) -> Path:
-        """Create a scratch file, as server.snapshot.scratch does. Its name is new in the whole run."""
-        self._files_made += 1
-        return Path(f"db.tmp.{self._files_made}")
-
-    def remove(self, path: Path) -> None:
-        """Remove a scratch file, if it exists."""
-        self.scratch.pop(str(path), None)
 
     def lose_power(self, rng: random.Random) -> int:
         """Lose a part of what is not synced; return how many sectors were lost."""

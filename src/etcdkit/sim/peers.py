@@ -10,7 +10,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from etcdkit.pb.raft_values import Message
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.sim.backend import Tables
+from etcdkit.sim.backend_jobs import VirtualExport
 from etcdkit.sim.clock import ProcessLoop
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.network import Network
@@ -67,7 +69,7 @@ class VirtualPeers:
                 self._network.send(message)
 
     def send_snapshot(
-        self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
+        self, message: Message, database: ExportStream, on_done: Callable[[bool], None] | None = None
     ) -> None:
         def finish(ok: bool) -> None:
             self.receiver.report_snapshot(message.to, ok)
@@ -75,8 +77,9 @@ class VirtualPeers:
                 on_done(ok)
 
         if message.to in self._known:
-            tables = self._disk.scratch[path]
-            self._network.send_snapshot(message, tables, lambda ok: self._loop.enter(finish, ok))
+            job = database.job
+            assert isinstance(job, VirtualExport) and job.tables is not None
+            self._network.send_snapshot(message, job.tables, lambda ok: self._loop.enter(finish, ok))
         else:
             finish(False)
 

@@ -101,7 +101,6 @@ class SimulatedProcess:
             stopwatch=lambda: self.wal.spent_seconds + self.server.applier.spent_seconds,
             random=random.Random(self._rng.random()),
             disk=as_any(self.disk_queue),
-            scratch=as_any(self.disk),
             connect=self._connect,
             fetch=partial(context.http.fetch, self.member_id, self.loop),
             log=SILENT_LOG,
@@ -334,7 +333,6 @@ class SimulatedProcess:
         if self.backend.is_committing() and self._rng.random() < 0.5:
             self.backend.finish_commit()
         self.disk.database.roll_back()
-        self.disk.scratch.clear()
         return self.disk.lose_power(self._rng) if power else 0
 
 

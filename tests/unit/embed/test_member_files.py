@@ -20,6 +20,7 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
 from etcdkit.storage.wal import WalSnapshot
+from tests.exports import export_to_file
 from tests.unit.embed.running_server import make_config
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.member_on_disk import IDENTITY
@@ -33,9 +34,7 @@ def bolt_file(path: Path, *, index: int) -> Path:
     leader = Backend.open(path.with_suffix(".store"))
     leader.put(AUTH, KEY, b"of the leader")
     leader.end_entry(index, 3)
-    job = leader.start_export(path)
-    while not job.poll():
-        leader.poll(0.0)
+    export_to_file(leader, path)
     leader.close()
     return path
 

@@ -32,7 +32,6 @@ from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.environment import Environment
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
-from etcdkit.server.snapshot.scratch import ScratchFolder
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import InternalEncoder, Proposal
 from etcdkit.transport.http1.fetch import fetch
@@ -188,7 +187,6 @@ def make_member(
         stopwatch=stopwatch,
         random=random.Random(1),
         disk=DiskThread(loop),
-        scratch=ScratchFolder(folders.snap),
         connect=lambda receiver: network_type(
             loop=loop,
             identity=peer_identity,

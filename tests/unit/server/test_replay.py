@@ -84,7 +84,7 @@ def test_a_snapshot_for_a_follower_waits_and_then_has_all_parts(tmp_path):
             sending = leader.begin()
             for _ in range(100):
                 await asyncio.sleep(0)
-            assert leader.scratch_files() == [], "the export has begun"
+            assert not member.backend._jobs, "the export has begun"
             release()
             await leader.wait_carried(1)
             leader.network.done[0](True)

@@ -23,7 +23,7 @@ def test_an_export_waits_for_the_end_of_the_entry() -> None:
     backend = make_backend(disk)
     backend.put(buckets.KEY, b"a", b"1")
     decided: list[int] = []
-    job = backend.start_export(FILE, lambda: decided.append(backend.consistent_index))
+    job = backend.start_export(lambda: decided.append(backend.consistent_index))
     backend.poll(0.0)
     assert decided == [] and not job.poll()
 
@@ -33,15 +33,15 @@ def test_an_export_waits_for_the_end_of_the_entry() -> None:
     backend.put(buckets.KEY, b"c", b"3")
     assert decided == [5] and not job.poll()
     backend.poll(0.7)
-    assert job.poll() and list(disk.scratch[str(FILE)][buckets.KEY]) == [b"a", b"b"]
+    assert job.poll() and list(job.tables[buckets.KEY]) == [b"a", b"b"]
 
 
-def test_a_cancelled_export_writes_no_file() -> None:
-    disk = Disk()
-    backend = make_backend(disk)
-    backend.start_export(FILE).cancel()
+def test_a_closed_export_copies_nothing() -> None:
+    backend = make_backend(Disk())
+    job = backend.start_export()
+    job.close()
     backend.poll(0.0)
-    assert not disk.scratch
+    assert job.tables is None
 
 
 def test_a_received_database_replaces_the_content_once_it_may() -> None:

@@ -6,6 +6,8 @@ import random
 
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_APP, MSG_SNAP
+from etcdkit.server.snapshot.export_stream import ExportStream
+from etcdkit.sim.backend_jobs import JobBackend
 from etcdkit.sim.clock import ProcessLoop, Schedule, as_any
 from etcdkit.sim.disk import Disk
 from etcdkit.sim.network import Network
@@ -88,12 +90,14 @@ def test_the_database_of_a_snapshot_is_on_disk_before_raft_gets_the_message() ->
 
 def test_a_snapshot_for_an_unknown_member_fails_at_once() -> None:
     schedule, peers, receiver, disk, _ = make_peers()
-    disk.scratch["file"] = []
+    backend = JobBackend(disk, interval_seconds=1.0, commit_seconds=0.5)
+    export = ExportStream(backend)
+    backend.poll(0.0)
     results: list[bool] = []
     message = Message(MSG_SNAP, to=2, from_=1, snapshot=Snapshot(b"", 7, 1))
-    peers.send_snapshot(message, "file", 1, results.append)
+    peers.send_snapshot(message, export, results.append)
     assert (results, receiver.reports) == ([False], [(2, False)])
     peers.add_peer(2, ())
-    peers.send_snapshot(message, "file", 1, results.append)
+    peers.send_snapshot(message, export, results.append)
     schedule.run_until(1.0)
     assert results == [False, False]  # it is down

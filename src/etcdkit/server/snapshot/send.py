@@ -1,6 +1,6 @@
 """Sends a snapshot of the whole state to a follower that is too far behind for the log.
 
-    raft's MsgSnap -> export (commit, child process) -> updated MsgSnap, bbolt file -> network -> result to raft
+    raft's MsgSnap -> export (commit, child process) -> updated MsgSnap, bbolt stream -> network -> result to raft
 
 The snapshot is newer than the one in raft's message: it has the state at the time of the export. Its index, term,
 configuration and v2 store are taken together, between two entries, and not before the replay of the log has ended. The
@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterator
-from pathlib import Path
+from contextlib import closing
 from typing import Final, NamedTuple, Protocol
 
 from etcdkit.base.ids import format_id
@@ -26,13 +26,13 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay
-from etcdkit.server.snapshot.backend_jobs import wait_job
-from etcdkit.server.snapshot.scratch import ScratchFolder
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs import JobError
+from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
 
-# Each needs disk space for a copy of the store until the follower has received it; further followers wait.
+# Each needs a process until the follower has received it; further followers wait.
 SENDS_AT_ONCE_MAX: Final = 2
 # The log is kept in memory, so a follower has only a limited time to catch up: upstream's releaseDelayAfterSnapshot,
 # and more for a large file. The rate is half of what two busy cores reach with five million keys.
@@ -44,7 +44,7 @@ class SnapshotTransport(Protocol):
     """The peer transport: sends a snapshot, and reports the result to raft."""
 
     def send_snapshot(
-        self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
+        self, message: Message, database: SnapshotDatabase, on_done: Callable[[bool], None] | None = None
     ) -> None: ...
 
     def active_since(self, member_id: int, /) -> float | None:
@@ -70,7 +70,6 @@ class SnapshotSender:
         replay: LogReplay,
         transport: SnapshotTransport,
         report_failure: Callable[[int], None],
-        scratch: ScratchFolder,
         clock: Callable[[], float],
         log: logging.Logger,
     ) -> None:
@@ -80,7 +79,6 @@ class SnapshotSender:
         self._replay = replay
         self._transport = transport
         self._report_failure = report_failure
-        self._scratch = scratch
         self._clock = clock
         self._log = log
         self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
@@ -125,21 +123,15 @@ class SnapshotSender:
             self.in_flight -= 1
 
     async def _send(self, message: Message) -> None:
-        path: Path | None = None
         try:
-            path = self._scratch.make_file()
-            size_bytes = await self._export(message, path)
-            await self._carry(message, path, size_bytes)
-        except (JobError, OSError) as error:  # for example a full disk: the follower must wait, and raft tries again
+            with closing(await self._export(message)) as export:
+                await self._carry(message, export)
+        except (JobError, OSError) as error:  # the follower must wait, and raft tries again
             log_warn(self._log, "failed to make a snapshot for a peer", to=format_id(message.to), error=str(error))
             self._report_failure(message.to)
-        finally:
-            if path is not None:
-                self._scratch.remove(path)
 
-    async def _export(self, message: Message, path: Path) -> int:
-        """Write the file, and set the matching snapshot in `message`. Return the file's size."""
-
+    async def _export(self, message: Message) -> ExportStream:
+        """Begin the export, and set the matching snapshot in `message`. The caller must close the result."""
         moment: Moment | None = None
 
         def take_moment() -> None:
@@ -149,19 +141,19 @@ class SnapshotSender:
                 message.snapshot = self._describe_state()
                 moment = self._v2store.begin_save()
 
-        job = self._backend.start_export(path, take_moment)
+        export = ExportStream(self._backend, take_moment)
         try:
-            await wait_job(self._backend, job.poll)
-        except asyncio.CancelledError:
-            job.cancel()
+            await export.wait_begun()
+            if moment is None:
+                raise JobError("this member is getting a snapshot itself")
+            while not moment.step():
+                await asyncio.sleep(0)
+        except BaseException:
+            export.close()
             raise
-        if moment is None:
-            raise JobError("this member is getting a snapshot itself")
         assert message.snapshot is not None
-        while not moment.step():
-            await asyncio.sleep(0)
         message.snapshot.data = moment.data()
-        return job.size
+        return export
 
     def _describe_state(self) -> Snapshot:
         """Return index, term and configuration of the state. The v2 store is at raft's applied index, too."""
@@ -173,12 +165,12 @@ class SnapshotSender:
             )
         return Snapshot(b"", index, raft.applied_term, raft.conf_state)
 
-    async def _carry(self, message: Message, path: Path, size_bytes: int) -> None:
+    async def _carry(self, message: Message, export: ExportStream) -> None:
         assert message.snapshot is not None
         fields = {
             "from": format_id(message.from_),
             "to": format_id(message.to),
-            "bytes": size_bytes,
+            "bytes": export.size,
             "snapshot-index": message.snapshot.index,
         }
         log_info(self._log, "sending merged snapshot", **fields)
@@ -188,8 +180,8 @@ class SnapshotSender:
             if not done.done():
                 done.set_result(ok)
 
-        self._transport.send_snapshot(message, str(path), size_bytes, finish)
+        self._transport.send_snapshot(message, export, finish)
         if await done:
-            until = self._clock() + CATCH_UP_SECONDS + size_bytes / INSTALL_BYTES_PER_SECOND
+            until = self._clock() + CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
             self._received[message.to] = _Received(message.snapshot.index, until)
             log_info(self._log, "sent merged snapshot", **fields)

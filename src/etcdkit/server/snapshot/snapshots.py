@@ -60,7 +60,6 @@ class Snapshots:
             replay=replay,
             transport=network,
             report_failure=lambda member_id: raft_loop.report_snapshot(member_id, False),
-            scratch=environment.scratch,
             clock=environment.loop.time,
             log=environment.log,
         )

@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from contextlib import ExitStack, aclosing, closing
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import aclosing, closing
 from typing import Final
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoLeader
@@ -22,6 +21,7 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.snapshot.backend_jobs import wait_job
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.state.alarm import AlarmStore, name_alarm
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -33,7 +33,7 @@ from etcdkit.storage.backend.jobs import JobError
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
 SHA256_BYTES: Final = 32
-# So much is passed on in one turn, and the child may be as far ahead.
+# So much is passed on in one turn.
 TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
 # Each needs a process until the client has received it; further requests wait.
 SNAPSHOTS_AT_ONCE_MAX: Final = 4
@@ -147,7 +147,9 @@ class Maintenance:
         log_info(self._log, "defragmenting", current_db_size_bytes=before)
         self._metrics.defrag_inflight += 1
         try:
-            await self._finish(self._backend.start_defragment().poll)
+            await wait_job(self._backend, self._backend.start_defragment().poll)
+        except JobError as error:
+            raise EtcdError(str(error)) from error
         finally:
             self._metrics.defrag_inflight -= 1
         took = self._loop.time() - started
@@ -171,56 +173,34 @@ class Maintenance:
             async with self._snapshot_slots, aclosing(self._export()) as responses:
                 async for response in responses:
                     yield response
+        except JobError as error:
+            raise EtcdError(str(error)) from error
         except OSError as error:  # for example no free descriptor: only this request fails, not the member
             raise EtcdError(f"snapshot: {error}") from error
 
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""
         started = self._loop.time()
-        near, far = socket.socketpair()
-        with near, far, ExitStack() as cleanup:
-            near.setblocking(False)
-            far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, TURN_BYTES)
-            version = self._membership.storage_version
-            job = self._backend.start_export(far.fileno())
-            cleanup.callback(job.cancel)  # the client may have gone before the end
-            await self._finish(job.poll)
-            far.close()  # now the stream ends when the child does
+        version = self._membership.storage_version
+        with closing(ExportStream(self._backend)) as export:
+            await export.wait_begun()
             log_info(
                 self._log,
                 "sending database snapshot to client",
-                total_bytes=job.size,
+                total_bytes=export.size,
                 storage_version=version,
             )
-            remaining = job.size
+            remaining = export.size
             while remaining:
-                blob = await self._receive(near, min(remaining, SNAPSHOT_BLOB_BYTES))
+                blob = await export.read(min(remaining, SNAPSHOT_BLOB_BYTES))
                 remaining -= len(blob)
                 yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=version)
-                if (job.size - remaining) % TURN_BYTES == 0:
+                if (export.size - remaining) % TURN_BYTES == 0:
                     await asyncio.sleep(0)
-            sha256 = await self._receive(near, SHA256_BYTES)
-            await self._finish(job.poll_end)
+            sha256 = await export.read(SHA256_BYTES)
             yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=version)
         took = self._loop.time() - started
         self._metrics.backend_snapshot_duration_seconds.observe(took)
-        log_info(self._log, "successfully sent database snapshot to client", total_bytes=job.size, took=Duration(took))
-
-    async def _receive(self, stream: socket.socket, size: int) -> bytes:
-        """Return the next `size` bytes of the child. A StreamReader would copy them three more times."""
-        data = b""
-        while len(data) < size:
-            try:
-                part = stream.recv(size - len(data))
-            except BlockingIOError:
-                part = await self._loop.sock_recv(stream, size - len(data))
-            if not part:
-                raise EtcdError("export: the child ended early")
-            data += part
-        return data
-
-    async def _finish(self, is_done: Callable[[], bool]) -> None:
-        try:
-            await wait_job(self._backend, is_done)
-        except JobError as error:
-            raise EtcdError(str(error)) from error
+        log_info(
+            self._log, "successfully sent database snapshot to client", total_bytes=export.size, took=Duration(took)
+        )

@@ -207,12 +207,12 @@ class Backend(Layers):
 
     # -- background jobs
 
-    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> ExportJob:
-        """Begin to write the store as a bbolt file to `target`: a path, or the descriptor of a stream.
+    def start_export(self, on_decided: Callable[[], None] | None = None) -> ExportJob:
+        """Begin to stream the store as a bbolt file. The caller must close the job. Raise OSError.
 
         Backend.poll advances the job. `on_decided` is called when the content is decided: everything up to that moment.
         """
-        job = ExportJob(self._committer, target, on_decided)
+        job = ExportJob(self._committer, on_decided)
         self._jobs.add(job)
         return job
 

@@ -6,6 +6,7 @@ mypyc would accept only one of the two if its parameter had a class as its type.
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol
@@ -62,11 +63,14 @@ class Export(Protocol):
     @property
     def size(self) -> int: ...
 
+    @property
+    def stream(self) -> socket.socket: ...
+
     def poll(self) -> bool: ...
 
     def poll_end(self) -> bool: ...
 
-    def cancel(self) -> None: ...
+    def close(self) -> None: ...
 
 
 class Install(Protocol):
@@ -114,7 +118,7 @@ class ServerBackend(BucketStore, Protocol):
 
     def overhead_bytes(self) -> int: ...
 
-    def start_export(self, target: Path | int, on_decided: Callable[[], None] | None = None) -> Export: ...
+    def start_export(self, on_decided: Callable[[], None] | None = None) -> Export: ...
 
     def start_install(
         self,

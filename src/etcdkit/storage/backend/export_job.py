@@ -1,4 +1,4 @@
-"""Snapshot of the store as a bbolt file, written by a child process to a path or to a stream.
+"""Snapshot of the store as a bbolt file, written by a child process to a stream.
 
     waiting -> committing -> opening (commits still held back) -> writing (commits continue) -> over
 
@@ -12,6 +12,7 @@ bolt.export.
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 from collections.abc import Callable
@@ -23,6 +24,8 @@ from etcdkit.storage.backend.jobs import Host, JobError
 
 # Starting Python takes 0.1 s, or perhaps 10 s on a machine that swaps. Commits are held back during this time.
 OPEN_SECONDS_MAX: Final = 30.0
+# The child may be so far ahead of the reader.
+STREAM_BUFFER_BYTES: Final = 1 << 20
 
 _WAITING: Final = 0
 _COMMITTING: Final = 1
@@ -34,9 +37,11 @@ _OVER: Final = 4
 class ExportJob:
     """One export. Backend.start_export creates it, Backend.poll advances it."""
 
-    def __init__(self, host: Host, target: Path | int, on_decided: Callable[[], None] | None = None) -> None:
-        """If `target` is a descriptor, it gets the file and then its SHA-256. Keep it open until `poll` is true."""
-        self._target = target
+    def __init__(self, host: Host, on_decided: Callable[[], None] | None = None) -> None:
+        """`stream` gives the file and then its SHA-256. The owner must call `close`. Raise OSError."""
+        self.stream, self._child_end = socket.socketpair()
+        self.stream.setblocking(False)
+        self._child_end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
         self._on_decided = on_decided
         self.index: int | None = None  # Raft index and term of the content, once they are decided.
         self.term: int | None = None
@@ -49,7 +54,7 @@ class ExportJob:
         self._deadline = 0.0
 
     def poll(self) -> bool:
-        """Return whether `size` is known: a file is complete then, and a stream begins. Raise JobError."""
+        """Return whether `size` is known: the stream begins then. Raise JobError."""
         if self._error is not None:
             raise self._error
         return self._size is not None
@@ -93,9 +98,14 @@ class ExportJob:
         return self._child.stdout.fileno()
 
     def cancel(self) -> None:
-        """Stop the child, allow commits again, and remove the file."""
+        """Stop the child, and allow commits again. The stream ends."""
         if self._stage != _OVER:
             self._fail("export: cancelled")
+
+    def close(self) -> None:
+        """Cancel the job if it still runs, and close the stream."""
+        self.cancel()
+        self.stream.close()
 
     def _maybe_commit(self) -> None:
         if self._host.hold_commits(self) and self._host.commit_held(self):
@@ -111,16 +121,16 @@ class ExportJob:
         path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
         # -P: no module of the working directory may replace one of ours, or of Python's.
         command = [sys.executable, "-P", "-m", "etcdkit.storage.bolt.export"]
-        streams = [self._target] if isinstance(self._target, int) else []
-        arguments = [str(self._host.version.path), str(self.index), "stream" if streams else "file", str(self._target)]
+        arguments = [str(self._host.version.path), str(self.index), str(self._child_end.fileno())]
         self._child = subprocess.Popen(
             command + arguments,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            pass_fds=streams,
+            pass_fds=[self._child_end.fileno()],
             env={**os.environ, "PYTHONPATH": path},
         )
+        self._child_end.close()  # now the stream ends when the child does
         assert self._child.stdout is not None
         os.set_blocking(self._child.stdout.fileno(), False)
         self._deadline = now + OPEN_SECONDS_MAX
@@ -161,8 +171,7 @@ class ExportJob:
         self._stage = _OVER
         self._end_child()
         self._host.release_commits(self)
-        if isinstance(self._target, Path):
-            self._target.unlink(missing_ok=True)
+        self._child_end.close()
 
     def _end_child(self) -> None:
         """Kill the child, also when it is done: an orderly end of Python takes 0.1 s, and the loop would wait."""

@@ -96,6 +96,10 @@ class StoreVersion:
         except lmdb.Error as error:
             raise StorageError(f"cannot open the store {path}: {error}") from error
 
+    def file_bytes(self) -> int:
+        """Return the size of the file after the latest commit of any process, also if the file was removed."""
+        return int((self.env.info()["last_pgno"] + 1) * self.env.stat()["psize"])
+
     def find_larger_map(self, file_bytes: int) -> int | None:
         """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
         if not is_nearly_full(file_bytes, self._map_bytes):

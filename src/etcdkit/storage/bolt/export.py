@@ -1,15 +1,19 @@
-"""Writes a store as a bbolt file, in a separate process, so that the member's event loop is not blocked.
+"""Streams a store as a bbolt file, from a separate process, so that the member's event loop is not blocked.
 
-    python -m etcdkit.storage.bolt.export GENERATION CONSISTENT_INDEX (file PATH | stream DESCRIPTOR)
+    python -m etcdkit.storage.bolt.export GENERATION CONSISTENT_INDEX DESCRIPTOR
 
 It opens LMDB read-only and prints to standard output, one line each:
 
     opened <consistent index>        the read transaction has begun: the member may commit again
-    size <bytes>                     only for a stream: so many bytes will come there, and then their SHA-256
+    size <bytes>                     so many bytes will come on the stream, and then their SHA-256
     done <bytes>                     everything is written
 
 An LMDB reader always gets the latest commit, so the member holds commits back until "opened". If the store has another
 index than expected, the export fails. The parent is backend.export_job.
+
+The export needs no disk space of its own. But while its read transaction is open, LMDB reuses no pages, and the store
+grows with each commit. So a slow reader gets the rest from a spool file, if the disk has plenty of room. The file has
+no name, so a crash leaves nothing. The export fails if the disk is nearly full and it holds more than is still free.
 """
 
 from __future__ import annotations
@@ -19,13 +23,14 @@ import hashlib
 import io
 import os
 import select
-import shutil
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any, Final
 
+from etcdkit.base.disk_space import RESERVE_BYTES, check_room
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -37,36 +42,74 @@ NICENESS: Final = 5
 # Small enough to stay in the processor's cache until it is hashed and written.
 WRITE_BUFFER_BYTES: Final = 128 * 1024
 CHUNK_RECORDS: Final = 250
-# While the read transaction is open, LMDB reuses no pages, and the store grows towards its quota. So a client that has
-# not taken a stream after this time gets the rest from a temporary file.
+# A reader that has not taken the stream after this time is slow.
 STREAM_SECONDS_MAX: Final = 20.0
+# How often the disk is checked while the reader takes nothing.
+POLL_MILLISECONDS: Final = 100
 
 
 class _HashedStream(io.RawIOBase):
-    """Hashes what is written, and passes it on: to the stream while there is time, then to a file."""
+    """Hashes what is written, and passes it on to the stream: directly, or through the spool file."""
 
-    def __init__(self, descriptor: int, rest: IO[bytes]) -> None:
-        self.sha256 = hashlib.sha256()
+    def __init__(self, descriptor: int, version: StoreVersion, size: int) -> None:
+        self._sha256 = hashlib.sha256()
         self._descriptor = descriptor
-        self._rest = rest
+        self._version = version
+        self._folder = version.path.parent
+        self._first_bytes = version.file_bytes()
+        self._remaining_bytes = size
+        self._spool: IO[bytes] | None = None
+        self._spool_bytes = self._spool_offset = 0  # its full size, and how much of it the reader has
         self._deadline = time.monotonic() + STREAM_SECONDS_MAX
-        self._room = select.poll()
-        self._room.register(descriptor, select.POLLOUT)
+        self._poll = select.poll()
+        self._poll.register(descriptor, select.POLLOUT)
+        os.set_blocking(descriptor, False)
 
     def writable(self) -> bool:
         return True
 
     def write(self, data: Any, /) -> int:
-        written = os.write(self._descriptor, data) if self._wait_room() else self._rest.write(data)
-        self.sha256.update(data[:written])
+        while self._spool is None and not self._is_writable(POLL_MILLISECONDS):
+            continue
+        if self._spool is None:
+            written = os.write(self._descriptor, data)
+        else:
+            written = self._spool.write(data)
+            self._send_spooled(self._spool, 0)  # a follower ends a connection that is silent for 5 s
+        self._sha256.update(data[:written])
+        self._remaining_bytes -= written
         return written
 
-    def _wait_room(self) -> bool:
-        """Wait until the stream takes data; return False once the time is over."""
-        while (seconds := self._deadline - time.monotonic()) > 0:
-            if self._room.poll(seconds * 1000):
-                return True
-        return False
+    def finish(self) -> None:
+        """Send the rest of the spool file, and then the hash."""
+        if self._spool is not None:
+            with self._spool:
+                while self._spool_offset < self._spool_bytes:
+                    self._send_spooled(self._spool, POLL_MILLISECONDS)
+        os.set_blocking(self._descriptor, True)
+        os.write(self._descriptor, self._sha256.digest())
+
+    def _is_writable(self, milliseconds: int) -> bool:
+        """Check the disk, and wait for the stream to take data. Raise OSError if the member needs the space back."""
+        held_bytes = self._version.file_bytes() - self._first_bytes + self._spool_bytes
+        check_room(self._folder, 0, reserve_bytes=min(held_bytes, RESERVE_BYTES))
+        if self._spool is None and time.monotonic() >= self._deadline:
+            self._deadline += STREAM_SECONDS_MAX
+            with suppress(OSError):
+                self._open_spool()
+        return bool(self._poll.poll(milliseconds))
+
+    def _open_spool(self) -> None:
+        # Twice the reserve, so that the next segment of the WAL does not end the export.
+        check_room(self._folder, self._remaining_bytes, reserve_bytes=2 * RESERVE_BYTES)
+        with tempfile.TemporaryFile(dir=self._folder) as file:
+            os.posix_fallocate(file.fileno(), 0, self._remaining_bytes)
+            self._spool, self._spool_bytes = io.FileIO(os.dup(file.fileno()), "r+"), self._remaining_bytes
+
+    def _send_spooled(self, spool: IO[bytes], milliseconds: int) -> None:
+        if self._is_writable(milliseconds):
+            count = spool.tell() - self._spool_offset
+            self._spool_offset += os.sendfile(self._descriptor, spool.fileno(), self._spool_offset, count)
 
 
 def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
@@ -75,38 +118,22 @@ def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     return writer.finish()
 
 
-def _write_file(reader: BackendReader, path: Path) -> int:
-    with open(path, "wb", buffering=WRITE_BUFFER_BYTES, opener=_open_private) as file:
-        return file.truncate(_write_buckets(reader, BoltWriter(file)))
-
-
-def _write_stream(reader: BackendReader, descriptor: int) -> int:
-    counter = BoltWriter(None)
-    size = _write_buckets(reader, counter)
-    print(f"size {size}", flush=True)
-    with tempfile.TemporaryFile(dir=reader.version.path.parent) as rest, open(descriptor, "wb") as stream:
-        os.set_blocking(descriptor, False)
-        hashed = _HashedStream(descriptor, rest)
-        with io.BufferedWriter(hashed, WRITE_BUFFER_BYTES) as file:
-            _write_buckets(reader, BoltWriter(file, metas=counter.metas))
-        reader.close()
-        os.set_blocking(descriptor, True)
-        rest.seek(0)
-        shutil.copyfileobj(rest, stream)
-        stream.write(hashed.sha256.digest())
-    return size
-
-
-def run(version_path: Path, expected_index: int, target: Path | int) -> None:
-    """Export the store as the module's docstring says. Raise StorageError."""
+def run(version_path: Path, expected_index: int, descriptor: int) -> None:
+    """Export the store as the module's docstring says. Raise StorageError or OSError."""
     version = StoreVersion(version_path, readonly=True)
     reader = BackendReader(version)
     index = meta.decode_u64(reader.get(buckets.META, meta.CONSISTENT_INDEX))
     if index != expected_index:
         raise StorageError(f"the store is at index {index}, the export expects {expected_index}")
     print(f"opened {index}", flush=True)
-    size = _write_file(reader, target) if isinstance(target, Path) else _write_stream(reader, target)
+    counter = BoltWriter(None)
+    size = _write_buckets(reader, counter)
+    print(f"size {size}", flush=True)
+    stream = _HashedStream(descriptor, version, size)
+    with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
+        _write_buckets(reader, BoltWriter(file, metas=counter.metas))
     reader.close()
+    stream.finish()
     version.close()
     print(f"done {size}", flush=True)
 
@@ -115,18 +142,13 @@ def main(arguments: list[str]) -> int:
     """Run the child process; return its exit status."""
     os.nice(NICENESS)
     gc.disable()  # millions of pairs, and no cycles
-    version, index, kind, target = arguments
+    version, index, descriptor = arguments
     try:
-        run(Path(version), int(index), Path(target) if kind == "file" else int(target))
+        run(Path(version), int(index), int(descriptor))
     except (StorageError, OSError) as error:
-        print(f"export: {error}", file=sys.stderr)
+        print(error, file=sys.stderr)
         return 1
     return 0
-
-
-def _open_private(path: str, flags: int) -> int:
-    # After O_TRUNC, ext4 writes the whole file to the disk when it is closed, and syncs of the log wait for that.
-    return os.open(path, flags & ~os.O_TRUNC | os.O_CLOEXEC, 0o600)
 
 
 if __name__ == "__main__":

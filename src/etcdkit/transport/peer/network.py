@@ -32,6 +32,7 @@ from etcdkit.transport.peer.message_filter import MessageFilter
 from etcdkit.transport.peer.peer import Peer, Remote
 from etcdkit.transport.peer.receiver import Receiver
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
+from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
 from etcdkit.transport.peer.urls import BadUrl
 from etcdkit.transport.peer.world import World
 from etcdkit.transport.tls import TlsClient
@@ -179,12 +180,12 @@ class PeerNetwork:
                 )
 
     def send_snapshot(
-        self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
+        self, message: Message, database: SnapshotDatabase, on_done: Callable[[bool], None] | None = None
     ) -> None:
-        """Post a MsgSnap with its database file. `on_done(ok)` is called when the file is no longer needed."""
+        """Post a MsgSnap with its database. `on_done(ok)` is called when that is no longer needed."""
         target = self._peers.get(message.to) or self._remotes.get(message.to)
         if target is not None:
-            target.send_snapshot(message, path, size_bytes, on_done)
+            target.send_snapshot(message, database, on_done)
             return
         self.world.receiver.report_snapshot(message.to, False)
         if on_done is not None:

@@ -21,7 +21,7 @@ from etcdkit.transport.peer.client import ConnectionPool
 from etcdkit.transport.peer.message_filter import MessageFilter, name_of
 from etcdkit.transport.peer.pipeline import Pipeline
 from etcdkit.transport.peer.probe import Prober
-from etcdkit.transport.peer.snapshot_post import OnDone, SnapshotPost
+from etcdkit.transport.peer.snapshot_post import OnDone, SnapshotDatabase, SnapshotPost
 from etcdkit.transport.peer.status import PeerStatus
 from etcdkit.transport.peer.stream_kind import MESSAGE_STREAM, MSGAPP_STREAM, STREAM_KINDS, StreamKind
 from etcdkit.transport.peer.stream_reader import StreamReader
@@ -63,8 +63,8 @@ class Peer:
         if others:
             self._send_on(MESSAGE_STREAM, others)
 
-    def send_snapshot(self, message: Message, path: str, size_bytes: int, on_done: OnDone | None) -> None:
-        self._snapshots.send(message, path, size_bytes, on_done)
+    def send_snapshot(self, message: Message, database: SnapshotDatabase, on_done: OnDone | None) -> None:
+        self._snapshots.send(message, database, on_done)
 
     def attach(self, kind: StreamKind, stream: OutgoingStream) -> StreamWriter:
         """Use a connection on which the peer asked for a stream; return the writer, which must learn when it ends."""
@@ -131,8 +131,8 @@ class Remote:
             self._world.counters.sent_failures[self.member_id] += len(messages) - count
             _report_lost(self._world, self.member_id, messages[count:])
 
-    def send_snapshot(self, message: Message, path: str, size_bytes: int, on_done: OnDone | None) -> None:
-        self._snapshots.send(message, path, size_bytes, on_done)
+    def send_snapshot(self, message: Message, database: SnapshotDatabase, on_done: OnDone | None) -> None:
+        self._snapshots.send(message, database, on_done)
 
     def close(self) -> None:
         self._pipeline.close()

@@ -2,8 +2,8 @@
 
     POST /raft/snapshot, Content-Type: application/octet-stream
 
-A thread reads the file in pieces, the next one when the peer has taken most of the last: memory use does not depend on
-the size of the database. raft and the owner of the file get the result exactly once.
+The database is read in pieces, the next one when the peer has taken most of the last: memory use does not depend on
+its size. raft and the owner of the database get the result exactly once.
 
 Upstream: rafthttp/snapshot_sender.go.
 """
@@ -11,14 +11,11 @@ Upstream: rafthttp/snapshot_sender.go.
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable
-from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import run_on_thread
 from etcdkit.pb.raft_values import Message
 from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
 from etcdkit.transport.peer.client import (
@@ -43,6 +40,15 @@ PATIENCE_SECONDS: Final = 300.0
 OnDone = Callable[[bool], None]
 
 
+class SnapshotDatabase(Protocol):
+    """The bytes of a database file, which can be read once."""
+
+    size: int
+
+    async def read(self, size: int, /) -> bytes:
+        """Return the next `size` bytes. Raise OSError."""
+
+
 class _Outcome:
     is_sent = False
 
@@ -57,7 +63,7 @@ class SnapshotPost:
         self._status = status
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def send(self, message: Message, path: str, size_bytes: int, on_done: OnDone | None) -> None:
+    def send(self, message: Message, database: SnapshotDatabase, on_done: OnDone | None) -> None:
         counters = self._world.counters
         counters.snapshot_send_inflights[self._member_id] += 1
         begun = self._world.loop.time()
@@ -72,7 +78,7 @@ class SnapshotPost:
             if on_done is not None:
                 on_done(outcome.is_sent)
 
-        task = self._world.start(self._send(message, path, size_bytes, outcome))
+        task = self._world.start(self._send(message, database, outcome))
         self._tasks.add(task)
         task.add_done_callback(finished)
 
@@ -81,16 +87,16 @@ class SnapshotPost:
         for task in sorted(self._tasks, key=id):
             task.cancel()
 
-    async def _send(self, message: Message, path: str, size_bytes: int, outcome: _Outcome) -> None:
+    async def _send(self, message: Message, database: SnapshotDatabase, outcome: _Outcome) -> None:
         url = self._picker.pick()
-        self._log_info("sending database snapshot", message, size_bytes)
+        self._log_info("sending database snapshot", message, database.size)
         try:
-            await self._post(url, message, path, size_bytes)
+            await self._post(url, message, database)
         except (PeerFailure, OSError) as error:
             self._failed(url, message, error)
             return
         outcome.is_sent = True
-        self._log_info("sent database snapshot", message, size_bytes)
+        self._log_info("sent database snapshot", message, database.size)
         if self._status is not None:
             self._status.activate()
 
@@ -103,37 +109,32 @@ class SnapshotPost:
             receiver.report_unreachable(self._member_id)
         receiver.report_snapshot(self._member_id, is_sent)
 
-    async def _post(self, url: PeerUrl, message: Message, path: str, size_bytes: int) -> None:
+    async def _post(self, url: PeerUrl, message: Message, database: SnapshotDatabase) -> None:
         """Post the message and the file. Raise PeerFailure or OSError."""
-        fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        connection: ClientConnection | None = None
+        connection = await dial(self._world, url)
         try:
-            connection = await dial(self._world, url)
             frame = encode_message_frame(message)
             head = request_head(
                 self._world,
                 url,
                 "POST",
                 SNAPSHOT_PATH,
-                [("Content-Type", "application/octet-stream"), ("Content-Length", str(len(frame) + size_bytes))],
+                [("Content-Type", "application/octet-stream"), ("Content-Length", str(len(frame) + database.size))],
             )
             reader = WholeAnswer()
             connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             self._world.counters.sent_bytes[self._member_id] += len(frame)
-            await self._write_file(connection, reader, fd, size_bytes)
+            await self._write_file(connection, reader, database)
             check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), SNAPSHOT_PATH, self._member_id)
         finally:
-            os.close(fd)
-            if connection is not None:
-                connection.close()
+            connection.close()
 
-    async def _write_file(self, connection: ClientConnection, reader: WholeAnswer, fd: int, size_bytes: int) -> None:
+    async def _write_file(self, connection: ClientConnection, reader: WholeAnswer, database: SnapshotDatabase) -> None:
         """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
         position = 0
-        while position < size_bytes and not reader.has_come:
-            piece = await run_on_thread(partial(os.pread, fd, min(PIECE_BYTES, size_bytes - position), position))
-            if not piece:
-                raise PeerFailure(f"the database ends after {position} of {size_bytes} bytes")
+        while position < database.size and not reader.has_come:
+            await asyncio.sleep(0)  # one piece in a turn, even if the database and the peer are fast
+            piece = await database.read(min(PIECE_BYTES, database.size - position))
             if reader.has_come:
                 return
             connection.write(piece)

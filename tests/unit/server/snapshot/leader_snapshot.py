@@ -21,6 +21,7 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
+from tests.exports import export_to_file
 from tests.unit.event_loop import until
 from tests.unit.server.member_on_disk import MemberOnDisk, encode, open_member
 
@@ -59,13 +60,13 @@ async def make_leader_snapshot(directory: Path, *, joiner: Member) -> LeaderSnap
         path = directory / "sent.db"
         return LeaderSnapshot(
             leader_id=member.member_id,
-            snapshot=await export(member, path),
+            snapshot=export(member, path),
             path=path,
             revision=member.store.current_revision,
         )
 
 
-async def export(member: MemberOnDisk, path: Path) -> Snapshot:
+def export(member: MemberOnDisk, path: Path) -> Snapshot:
     """Write the member's database to `path`; return the snapshot message's content of the same moment."""
     taken: list[Snapshot] = []
 
@@ -73,13 +74,7 @@ async def export(member: MemberOnDisk, path: Path) -> Snapshot:
         index, term = member.backend.consistent_index, member.state.applier.term
         taken.append(Snapshot(member.state.v2store.dump(), index, term, member.raft.conf_state))
 
-    job = member.backend.start_export(path, take_moment)
-
-    def is_done() -> bool:
-        member.backend.poll(member.loop.time())
-        return job.poll()
-
-    await until(is_done)
+    export_to_file(member.backend, path, take_moment)
     return taken[0]
 
 

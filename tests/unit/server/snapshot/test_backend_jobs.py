@@ -20,21 +20,22 @@ def backend(tmp_path: Path) -> Iterator[Backend]:
     opened.close()
 
 
-def test_the_waiting_moves_the_job_on(backend: Backend, tmp_path: Path) -> None:
+def test_the_waiting_moves_the_job_on(backend: Backend) -> None:
     """There is no raft loop that polls."""
 
     async def scenario() -> None:
-        job = backend.start_export(tmp_path / "copy.db")
-        await wait_job(backend, job.poll)
-        assert job.size == (tmp_path / "copy.db").stat().st_size
+        version = backend.version
+        await wait_job(backend, backend.start_defragment().poll)
+        assert backend.version is not version
 
     run(scenario())
 
 
-def test_what_the_job_raises_ends_the_waiting(backend: Backend, tmp_path: Path) -> None:
+def test_what_the_job_raises_ends_the_waiting(backend: Backend) -> None:
     async def scenario() -> None:
-        job = backend.start_export(tmp_path / "no folder" / "copy.db")
-        with pytest.raises(JobError, match="export"):
+        job = backend.start_defragment()
+        job.cancel()
+        with pytest.raises(JobError, match="cancelled"):
             await wait_job(backend, job.poll)
 
     run(scenario())

@@ -1,9 +1,9 @@
-"""Sending a snapshot to a follower: file and message of one moment, no files left over, the log kept meanwhile."""
+"""Sending a snapshot to a follower: file and message of one moment, no process left over, the log kept meanwhile."""
 
 from __future__ import annotations
 
 import asyncio
-import shutil
+import resource
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -15,6 +15,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_SNAP
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, SENDS_AT_ONCE_MAX, SnapshotSender
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
@@ -32,11 +33,11 @@ FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=Tru
 
 
 class HeldNetwork(RecordingNetwork):
-    """Copies the snapshots that it is given. Each takes until the test calls its function in `done`."""
+    """Holds the snapshots that it is given. Each takes until the test calls its function in `done`."""
 
     def __init__(self, **kwargs: Any) -> None:
         super().__init__(**kwargs)
-        self.carried: list[tuple[Message, Path, int]] = []
+        self.carried: list[tuple[Message, ExportStream]] = []
         self.done: list[Callable[[bool], None]] = []
         self.is_connected = True
 
@@ -44,12 +45,10 @@ class HeldNetwork(RecordingNetwork):
         return 0.0 if self.is_connected else None
 
     def send_snapshot(
-        self, message: Message, path: str, size_bytes: int, on_done: Callable[[bool], None] | None = None
+        self, message: Message, database: ExportStream, on_done: Callable[[bool], None] | None = None
     ) -> None:
         assert on_done is not None
-        copy = Path(path).parent.parent / f"carried-{len(self.carried)}.db"
-        shutil.copy(path, copy)
-        self.carried.append((message, copy, size_bytes))
+        self.carried.append((message, database))
         self.done.append(on_done)
 
 
@@ -68,7 +67,6 @@ class Leader:
             replay=member.replay,
             transport=self.network,
             report_failure=self.failed.append,
-            scratch=member.environment.scratch,
             clock=lambda: self.now,
             log=silent_logger(),
         )
@@ -89,8 +87,10 @@ class Leader:
     async def wait_carried(self, count: int) -> None:
         await until(lambda: len(self.network.carried) >= count)
 
-    def scratch_files(self) -> list[str]:
-        return [path.name for path in self.member.folders.snap.glob("db.tmp*")]
+    def children(self) -> list[Any]:
+        """Return the running processes of exports."""
+        started = [job._child for job in self.member.backend._jobs._jobs if job._child is not None]
+        return [child for child in started if child.returncode is None]
 
 
 @asynccontextmanager
@@ -150,12 +150,14 @@ def test_message_and_file_are_of_the_same_entry_during_writes(tmp_path: Path) ->
                 put_both(member, number)
                 number += 1
                 await asyncio.sleep(0)
-            ((message, path, size_bytes),) = leader.network.carried
+            ((message, export),) = leader.network.carried
+            path = tmp_path / "carried.db"
+            path.write_bytes(await export.read(export.size))
             await member.wait_quiet()
 
             snapshot = message.snapshot
             assert snapshot is not None and 1 < snapshot.index < member.raft.applied_index, "writes went on"
-            assert (read_consistent_index(path), path.stat().st_size) == (snapshot.index, size_bytes)
+            assert read_consistent_index(path) == snapshot.index
             assert snapshot.term == member.raft_storage.term(snapshot.index)
             assert snapshot.conf_state == member.raft.conf_state and snapshot.conf_state.learners == [FOLLOWER.id]
             v2store = V2Store()
@@ -168,36 +170,37 @@ def test_message_and_file_are_of_the_same_entry_during_writes(tmp_path: Path) ->
     run(scenario())
 
 
-def test_the_scratch_file_is_removed_once_the_follower_has_it(tmp_path: Path) -> None:
+def test_the_export_is_closed_once_the_follower_has_it(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_leader(tmp_path) as leader:
             for count, ok in ((1, True), (2, False)):
                 task = leader.begin()
                 await leader.wait_carried(count)
-                assert (len(leader.scratch_files()), leader.sender.in_flight) == (1, 1)
+                stream = leader.network.carried[-1][1].job.stream
+                assert stream.fileno() > 0 and leader.sender.in_flight == 1
                 leader.network.done[-1](ok)
                 leader.network.done[-1](ok)  # a second call is ignored
                 await task
-                assert (leader.scratch_files(), leader.sender.in_flight) == ([], 0)
+                assert (stream.fileno(), leader.sender.in_flight) == (-1, 0)
             assert leader.failed == [], "the transport itself reports a failed transfer to raft"
 
     run(scenario())
 
 
-def test_a_cancelled_send_leaves_no_file(tmp_path: Path) -> None:
+def test_a_cancelled_send_leaves_no_process(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_leader(tmp_path) as leader:
             exporting = leader.begin()
-            await until(lambda: leader.scratch_files() != [])
+            await until(leader.children)
             exporting.cancel()
             await asyncio.gather(exporting, return_exceptions=True)
-            assert (leader.scratch_files(), leader.sender.in_flight) == ([], 0)
+            assert (leader.children(), leader.sender.in_flight) == ([], 0)
 
             carried = leader.begin()
             await leader.wait_carried(1)
             carried.cancel()
             await asyncio.gather(carried, return_exceptions=True)
-            assert (leader.scratch_files(), leader.sender.in_flight) == ([], 0)
+            assert (leader.children(), leader.sender.in_flight) == ([], 0)
             leader.network.done[0](True)  # it comes too late
             await leader.member.put(1)
             leader.member.backend.flush()
@@ -209,18 +212,17 @@ def test_a_cancelled_send_leaves_no_file(tmp_path: Path) -> None:
 def test_a_failed_export_is_reported_to_raft(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_leader(tmp_path) as leader:
-            snap = leader.member.folders.snap
-            aside = snap.rename(snap.with_name("aside"))
-            await leader.begin()
+            limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+            resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
+            try:
+                await leader.sender.send(leader.message())
+            finally:
+                resource.setrlimit(resource.RLIMIT_NOFILE, limits)
             assert (leader.failed, leader.sender.in_flight) == ([FOLLOWER.id], 0)
-            aside.rename(snap)
 
             task = leader.begin()
-            await until(lambda: leader.scratch_files() != [])
-            (name,) = leader.scratch_files()
-            (snap / name).unlink()
-            (snap / name).mkdir()  # the child process cannot write there
-            (snap / name / "in the way").touch()
+            await until(leader.children)
+            leader.children()[0].kill()
             await asyncio.gather(task, return_exceptions=True)
             assert leader.failed == [FOLLOWER.id] * 2
             assert leader.network.carried == [] and not leader.member.raft_loop.has_failed
@@ -237,12 +239,12 @@ def test_the_number_of_snapshots_sent_at_once_is_limited(tmp_path: Path) -> None
             for _ in range(100):
                 await asyncio.sleep(0)
                 leader.member.backend.poll(leader.member.loop.time())
-            assert len(leader.network.carried) == len(leader.scratch_files()) == SENDS_AT_ONCE_MAX
+            assert len(leader.network.carried) == SENDS_AT_ONCE_MAX
             assert leader.sender.in_flight == SENDS_AT_ONCE_MAX + 1
 
             leader.network.done[0](True)
             await leader.wait_carried(SENDS_AT_ONCE_MAX + 1)
-            assert len(leader.scratch_files()) == SENDS_AT_ONCE_MAX
+            assert leader.sender.in_flight == SENDS_AT_ONCE_MAX
 
     run(scenario())
 

@@ -95,7 +95,7 @@ def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: s
                 await responses.aclose()
             else:
                 job._child.kill()
-                with pytest.raises(EtcdError, match="^export: "):
+                with pytest.raises(EtcdError, match="^snapshot: export: .* status -9"):
                     async for _ in responses:
                         pass
 

@@ -11,6 +11,7 @@ from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import build_version
+from tests.exports import export_to_file
 from tests.unit.state.apply.machine import MEMBER, Machine, open_machine
 
 OTHER = Member(id=0x0E, peer_urls=("http://127.0.0.1:2390",), name="other")
@@ -30,9 +31,7 @@ def make_leader(directory: Path) -> tuple[Path, Snapshot, int]:
             rpc_pb2.AlarmRequest(action=rpc_pb2.AlarmRequest.ACTIVATE, memberID=OTHER.id, alarm=rpc_pb2.NOSPACE),
         )
         path = directory / "sent.db"
-        job = leader.backend.start_export(path)
-        while not job.poll():
-            leader.backend.poll(0.0)
+        export_to_file(leader.backend, path)
         snapshot = Snapshot(leader.v2store.dump(), leader.index, 2, ConfState([MEMBER.id, OTHER.id]))
         return path, snapshot, leader.store.current_revision
 

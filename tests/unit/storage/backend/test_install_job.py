@@ -16,6 +16,7 @@ from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import AUTH
+from tests.exports import export_to_file
 
 
 @pytest.fixture
@@ -37,8 +38,7 @@ def snapshot(tmp_path: Path) -> Path:
     """A bbolt file with other content, at entry 70."""
     other, path = Backend.open(tmp_path / "theirs"), tmp_path / "snapshot.db"
     write(other, b"new", index=70)
-    job = other.start_export(path)
-    poll_until(other, job.poll)
+    export_to_file(other, path)
     other.close()
     return path
 

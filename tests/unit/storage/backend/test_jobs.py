@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import hashlib
 import os
 import resource
 import signal
@@ -22,6 +21,7 @@ from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.exports import export_to_file, save_stream
 
 
 class Writer:
@@ -67,14 +67,14 @@ def test_an_export_holds_exactly_the_entries_up_to_its_index(backend: Backend, t
     backend.commit_soon()
     backend.poll(0.0)
     writer.write(500)
-    job = backend.start_export(tmp_path / "db")
+    job = backend.start_export()
     while job.index is None:
         backend.poll(0.0)
     expected, index = dict(writer.expected), writer.index
     drive(backend, job, writer)
 
     assert job.index == index < writer.index
-    with BoltReader(tmp_path / "db") as reader:
+    with BoltReader(save_stream(job, tmp_path / "db")) as reader:
         assert {key: value for items in reader.iterate(b"key") for key, value in items} == expected
         assert reader.get(b"meta", b"consistent_index") == index.to_bytes(8, "big")
     assert job.size == (tmp_path / "db").stat().st_size
@@ -84,7 +84,7 @@ def test_an_export_holds_exactly_the_entries_up_to_its_index(backend: Backend, t
 
 
 def test_an_export_of_an_untouched_store_has_all_buckets(backend: Backend, tmp_path: Path) -> None:
-    drive(backend, backend.start_export(tmp_path / "db"))
+    export_to_file(backend, tmp_path / "db")
     with BoltReader(tmp_path / "db") as reader:
         assert reader.bucket_names() == list(buckets.NAMES)
 
@@ -94,48 +94,52 @@ def test_two_exports_and_a_defragmentation_at_once(backend: Backend, tmp_path: P
     writer = Writer(backend)
     writer.write(2000)
     jobs: list[ExportJob | DefragmentJob] = [
-        backend.start_export(tmp_path / "a"),
+        backend.start_export(),
         backend.start_defragment(),
-        backend.start_export(tmp_path / "b"),
+        backend.start_export(),
     ]
     for job in jobs:
         drive(backend, job, writer)
-    for name in ("a", "b"):
-        with BoltReader(tmp_path / name) as reader:
+    for job in (jobs[0], jobs[2]):
+        with BoltReader(save_stream(job, tmp_path / "db")) as reader:
             assert reader.bucket_names() == list(buckets.NAMES)
     writer.check()
 
 
-def test_a_killed_child_fails_the_export_only(backend: Backend, tmp_path: Path) -> None:
+def test_a_killed_child_fails_the_export_only(backend: Backend) -> None:
     writer = Writer(backend)
     writer.write(100)
-    job = backend.start_export(tmp_path / "db")
+    job = backend.start_export()
     while job._child is None:
         backend.poll(0.0)
     os.kill(job._child.pid, signal.SIGKILL)
     with pytest.raises(JobError, match="status -9"):
         drive(backend, job, writer)
-    assert not (tmp_path / "db").exists()
+    assert job.stream.recv(1) == b""
+    job.close()
     backend.flush()
     writer.check()
 
 
-def test_a_child_that_never_opens_is_given_up(backend: Backend, tmp_path: Path) -> None:
+def test_a_child_that_never_opens_is_given_up(backend: Backend) -> None:
     Writer(backend).write()
-    job = backend.start_export(tmp_path / "db")
+    job = backend.start_export()
     while job._child is None:
         backend.poll(0.0)
     os.kill(job._child.pid, signal.SIGSTOP)
     backend.poll(OPEN_SECONDS_MAX + 1)
     with pytest.raises(JobError, match="did not open the store"):
         job.poll()
+    job.close()
     backend.flush()
 
 
-def test_an_export_that_cannot_be_written_says_why(backend: Backend, tmp_path: Path) -> None:
-    job = backend.start_export(tmp_path / "missing" / "db")
-    with pytest.raises(JobError, match="No such file or directory"):
-        drive(backend, job)
+def test_an_export_whose_child_fails_says_why(backend: Backend) -> None:
+    job = backend.start_export()
+    job.stream.close()
+    with pytest.raises(JobError, match="^export: .*Broken pipe"):
+        while not job.poll_end():
+            backend.poll(0.0)
 
 
 def test_one_that_is_cancelled_from_outside_is_left_alone(backend: Backend, tmp_path: Path) -> None:
@@ -143,15 +147,15 @@ def test_one_that_is_cancelled_from_outside_is_left_alone(backend: Backend, tmp_
     writer = Writer(backend)
     writer.write(10)
     for polls in range(4):
-        export, defragment = backend.start_export(tmp_path / f"cancelled {polls}"), backend.start_defragment()
+        export, defragment = backend.start_export(), backend.start_defragment()
         for _ in range(polls):
             backend.poll(0.0)
-        export.cancel()
+        export.close()
         defragment.cancel()
         writer.write()
         backend.poll(0.0)
 
-    drive(backend, backend.start_export(tmp_path / "whole"), writer)
+    export_to_file(backend, tmp_path / "whole")
     writer.check()
 
 
@@ -159,7 +163,7 @@ def test_closing_cancels_what_goes_on(tmp_path: Path) -> None:
     backend = Backend.open(tmp_path)
     writer = Writer(backend)
     writer.write(10)
-    export, defragment = backend.start_export(tmp_path / "db"), backend.start_defragment()
+    export, defragment = backend.start_export(), backend.start_defragment()
     while export._child is None:
         backend.poll(0.0)
     child = export._child
@@ -170,6 +174,7 @@ def test_closing_cancels_what_goes_on(tmp_path: Path) -> None:
         with pytest.raises(JobError, match="cancelled"):
             job.poll()
     hashing.close()
+    export.close()
     reopened = Backend.open(tmp_path)
     assert dict(reopened.scan(buckets.KEY, b"", None)) == writer.expected
     reopened.close()
@@ -290,7 +295,7 @@ def test_there_and_back_again(backend: Backend, tmp_path: Path) -> None:
     for size in (1, 511, 512, 4000, 30_000):
         backend.put(buckets.AUTH_USERS, b"u" * size, b"user")
     backend.end_batch()
-    drive(backend, backend.start_export(tmp_path / "db"))
+    export_to_file(backend, tmp_path / "db")
     import_bolt(tmp_path / "db", tmp_path / "other")
     other = Backend.open(tmp_path / "other")
     assert other.hash() == backend.hash()
@@ -300,16 +305,16 @@ def test_there_and_back_again(backend: Backend, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend, tmp_path: Path) -> None:
+def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend) -> None:
     """Whoever polls as long as there is work would do nothing else until the other is through."""
     writer = Writer(backend)
     writer.write(10)
-    first = backend.start_export(tmp_path / "first")
+    first = backend.start_export()
     while first.fileno() is None:
         backend.poll(0.0)
     assert first._child is not None
     os.kill(first._child.pid, signal.SIGSTOP)
-    second = backend.start_export(tmp_path / "second")
+    second = backend.start_export()
     third = backend.start_defragment()
     for _ in range(3):
         backend.poll(0.0)
@@ -318,6 +323,8 @@ def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend, tmp_pat
     os.kill(first._child.pid, signal.SIGCONT)
     for job in (first, second, third):
         drive(backend, job, writer)
+    first.close()
+    second.close()
     writer.check()
 
 
@@ -334,16 +341,3 @@ def test_without_a_free_view_a_hash_fails_and_the_store_does_not(tmp_path: Path)
 
     assert backend.hash() == backend.hash()
     backend.close()
-
-
-def test_a_stream_gets_the_same_bytes_as_a_file_and_then_their_hash(backend: Backend, tmp_path: Path) -> None:
-    Writer(backend).write(5000)
-    drive(backend, backend.start_export(tmp_path / "db"))
-    near, far = os.pipe()
-    job = backend.start_export(far)
-    drive(backend, job)
-    os.close(far)
-
-    content = (tmp_path / "db").read_bytes()
-    with open(near, "rb") as stream:
-        assert (job.size, stream.read()) == (len(content), content + hashlib.sha256(content).digest())

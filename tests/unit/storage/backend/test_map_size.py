@@ -20,11 +20,13 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import import_bolt
 folder = Path(sys.argv[1])
 backend = Backend.open(folder, map_size=1 << 40)
-for start in (backend.start_defragment, lambda: backend.start_export(folder / "db")):
+for start in (backend.start_defragment, backend.start_export):
     job = start()
     while not job.poll():
         backend.poll(0.0)
         time.sleep(0.01)
+job.stream.setblocking(True)
+(folder / "db").write_bytes(job.stream.makefile("rb").read(job.size))
 backend.close()
 import_bolt(folder / "db", folder)
 """

@@ -14,6 +14,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.bolt import export
 from etcdkit.storage.schema.buckets import KEY
+from tests.exports import export_to_file
 from tests.patience import PATIENCE_SECONDS
 
 
@@ -21,9 +22,8 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch:
     backend = Backend.open(tmp_path)
     backend.put(KEY, b"large", os.urandom(2 << 20))
     backend.end_entry(1, 1)
+    content = export_to_file(backend, tmp_path / "db").read_bytes()
     backend.close()
-    export.run(backend.version.path, 1, tmp_path / "db")
-    content = (tmp_path / "db").read_bytes()
     closed = threading.Event()
     monkeypatch.setattr(BackendReader, "close", lambda reader: (reader.txn.abort(), closed.set()))  # type: ignore[func-returns-value]
     monkeypatch.setattr(export, "STREAM_SECONDS_MAX", 0.05)
@@ -32,5 +32,6 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch:
     with ThreadPoolExecutor() as pool, open(near, "rb") as stream:
         exported = pool.submit(export.run, backend.version.path, 1, far)
         assert closed.wait(PATIENCE_SECONDS)
-        assert stream.read() == content + hashlib.sha256(content).digest()
+        assert stream.read(len(content) + 32) == content + hashlib.sha256(content).digest()
         exported.result()
+    os.close(far)

@@ -23,6 +23,7 @@ from etcdkit.raft.constants import (
 )
 from etcdkit.transport.peer.network import REMOTES_MAX, leave_out_covered
 from etcdkit.transport.peer.urls import BadUrl
+from tests.exports import BytesDatabase
 from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run, until
 
 ANY_BYTES = bytes(range(256)) * 4
@@ -374,17 +375,16 @@ def snapshot_message(index: int = 11) -> Message:
 
 def test_a_snapshot_of_some_megabytes_arrives_whole(tmp_path: Path) -> None:
     async def body() -> None:
-        database = tmp_path / "db"
-        database.write_bytes(ANY_BYTES * 12_000)
-        size = database.stat().st_size
+        content = ANY_BYTES * 12_000
+        database = BytesDatabase(content)
         done: list[bool] = []
         async with Both(tmp_path) as both:
-            both.one.network.send_snapshot(snapshot_message(), str(database), size, done.append)
+            both.one.network.send_snapshot(snapshot_message(), database, done.append)
             await until(lambda: done)
             message, path = both.two.recorder.snapshots[0]
             assert done == [True] and both.one.recorder.snapshots_reported == [(2, True)]
             assert Path(path) == tmp_path / "two" / "000000000000000b.snap.db"
-            assert Path(path).read_bytes() == database.read_bytes()
+            assert Path(path).read_bytes() == content
             assert message.snapshot is not None and message.snapshot.data == b'{"v2":1}'
             sent, received = both.one.network.metrics(), both.two.network.metrics()
             await until(lambda: received.snapshot_receive_success[1] == 1)
@@ -395,23 +395,19 @@ def test_a_snapshot_of_some_megabytes_arrives_whole(tmp_path: Path) -> None:
     run(body())
 
 
-@pytest.mark.parametrize("trouble", ["refused", "short file", "no file", "unknown", "nobody there"])
+@pytest.mark.parametrize("trouble", ["refused", "short file", "unknown", "nobody there"])
 def test_a_snapshot_that_fails_is_reported_once_and_leaves_nothing(tmp_path: Path, trouble: str) -> None:
     async def body() -> None:
-        database = tmp_path / "db"
-        database.write_bytes(b"x" * 3_000_000)
-        size = 4_000_000 if trouble == "short file" else 3_000_000
+        database = BytesDatabase(b"x" * 3_000_000, 4_000_000 if trouble == "short file" else None)
         done: list[bool] = []
         async with Both(tmp_path) as both:
             if trouble == "refused":
                 both.two.recorder.removed.add(1)
-            if trouble == "no file":
-                database.unlink()
             if trouble == "unknown":
                 both.one.network.remove_peer(2)
             if trouble == "nobody there":
                 both.one.network.update_peer(2, ["http://127.0.0.1:1"])
-            both.one.network.send_snapshot(snapshot_message(), str(database), size, done.append)
+            both.one.network.send_snapshot(snapshot_message(), database, done.append)
             await until(lambda: done)
             assert done == [False] and both.one.recorder.snapshots_reported == [(2, False)]
             await until(lambda: not list((tmp_path / "two").iterdir()))
@@ -423,11 +419,10 @@ def test_a_snapshot_that_fails_is_reported_once_and_leaves_nothing(tmp_path: Pat
 
 def test_a_snapshot_that_the_member_refuses_is_reported(tmp_path: Path) -> None:
     async def body() -> None:
-        database = tmp_path / "db"
-        database.write_bytes(b"x")
+        database = BytesDatabase(b"x")
         async with Both(tmp_path) as both:
             both.two.recorder.refuses_snapshots = "older than mine"
-            both.one.network.send_snapshot(snapshot_message(), str(database), 1)
+            both.one.network.send_snapshot(snapshot_message(), database)
             await until(lambda: both.one.recorder.snapshots_reported)
             assert both.one.recorder.snapshots_reported == [(2, False)]
         assert any("older than mine" in line.get("error", "") for line in both.one.log_lines())
@@ -437,11 +432,10 @@ def test_a_snapshot_that_the_member_refuses_is_reported(tmp_path: Path) -> None:
 
 def test_closing_while_a_snapshot_is_under_way_tells_its_owner(tmp_path: Path) -> None:
     async def body() -> None:
-        database = tmp_path / "db"
-        database.write_bytes(b"x" * 50_000_000)
+        database = BytesDatabase(b"x" * 50_000_000)
         done: list[bool] = []
         async with Both(tmp_path) as both:
-            both.one.network.send_snapshot(snapshot_message(), str(database), 50_000_000, done.append)
+            both.one.network.send_snapshot(snapshot_message(), database, done.append)
             both.one.network.remove_peer(2)
             await until(lambda: done)
             assert done == [False]

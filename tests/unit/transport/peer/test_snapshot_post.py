@@ -8,6 +8,7 @@ from pathlib import Path
 from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.transport.peer.snapshot_post import PIECE_BYTES
+from tests.exports import BytesDatabase
 from tests.unit.transport.peer.members import Member, run, until
 
 SIZE = 64 << 20
@@ -27,13 +28,10 @@ def test_no_more_is_read_than_the_peer_takes(tmp_path: Path) -> None:
             writer.close()
 
         server = await asyncio.start_server(serve, "127.0.0.1", 0)
-        database = tmp_path / "db"
-        with database.open("wb") as file:
-            file.truncate(SIZE)
         one = await Member(tmp_path / "1", 1).start()
         one.network.add_remote(2, [f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"])
         message = Message(MSG_SNAP, 2, 1, 3, snapshot=Snapshot(b"", 4, 3))
-        one.network.send_snapshot(message, str(database), SIZE)
+        one.network.send_snapshot(message, BytesDatabase(bytes(SIZE)))
         counters = one.network.metrics()
         await until(lambda: counters.sent_bytes[2] > PIECE_BYTES)
         for _ in range(200):
