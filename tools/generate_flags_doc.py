@@ -4,6 +4,8 @@ python tools/generate_flags_doc.py            write it
 python tools/generate_flags_doc.py --check    exit 1 if the committed page differs from the table
 """
 
+# ruff: noqa: E501
+
 from __future__ import annotations
 
 import sys
@@ -12,7 +14,7 @@ from typing import Final
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
-from etcdkit.embed.settings.flag_table import FLAGS, HARMLESS, REFUSED, SECTIONS, WORKS, ServerFlag
+from etcdkit.embed.settings.flag_table import FLAGS, SECTIONS, UNLISTED, ServerFlag
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "flags.md"
 
@@ -29,9 +31,22 @@ Every flag of etcd 3.5, 3.6 and 3.7 is known. What becomes of a value other than
 A flag is written `-name` or `--name`, with its value behind `=` or as the next argument; booleans take theirs behind
 `=` only. Each flag has a variable, `ETCD_` and the name in upper case with `_` for `-` (`ETCD_DATA_DIR`); to give both
 is refused (older systemd units do: remove the flags from their line `ExecStart=`). With `--config-file` (or
-`ETCD_CONFIG_FILE`) all others are ignored. Keys of the file are the names of the flags, but durations are whole
-nanoseconds there, and the TLS and socket flags stand in maps (`client-transport-security`, `peer-transport-security`,
-`socket-options`).
+`ETCD_CONFIG_FILE`) all others are ignored. A list may have spaces after its commas.
+
+## The configuration file
+
+The file is YAML or JSON. Each flag's name is a key; `log-outputs` and `cipher-suites` are lists. A duration is a text
+such as `5s`, or whole nanoseconds. Go's etcd takes only the latter, and reads the following settings only from maps:
+
+| map | keys |
+| --- | --- |
+| `client-transport-security`, `peer-transport-security` | `cert-file`, `key-file`, `client-cert-file`, `client-key-file`, `client-cert-auth`, `trusted-ca-file`, `auto-tls`, `skip-client-san-verification`, the lists `allowed-cn` and `allowed-hostname`; only etcdkit: `crl-file` |
+| `socket-options` | `reuse-port`, `reuse-address` |
+| `discovery-config` | `token`, `client` |
+| its `client` | the list `endpoints`, `dial-timeout`, `request-timeout`, `keepalive-time`, `keepalive-timeout`, `secure` (`cert`, `key`, `cacert`, `insecure-transport`, `insecure-skip-tls-verify`), `auth` (`username`, `password`) |
+
+An unknown or repeated key causes a warning. The start fails for a key that Go's etcd reads and etcdkit does not, and for
+a setting about access that has two values, or would be lost by its spelling or place (`client_cert_auth: true`).
 """
 
 GATES_INTRODUCTION: Final = """
@@ -45,16 +60,15 @@ flag is refused.
 | --- | --- | --- | --- | --- |
 """
 
-SUPPORT_ORDER: Final = (WORKS, HARMLESS, REFUSED)
-
 
 def page_text() -> str:
-    counts = ", ".join(f"{sum(flag.support == level for flag in FLAGS)} {level}" for level in SUPPORT_ORDER)
-    parts = [INTRODUCTION, f"\n{len(FLAGS)} flags: {counts}.\n"]
-    for section in (*SECTIONS, ""):
-        rows = [_row(flag) for flag in FLAGS if flag.section == section]
-        title = section or "Not in the help text"
+    parts = [INTRODUCTION]
+    for section in (*SECTIONS, UNLISTED):
+        rows = [_row(flag) for flag in FLAGS if flag.section == section and flag.kind != "ignored"]
+        title = section or "The command itself"
         parts.append(f"\n## {title}\n\n| flag | default | support | |\n| --- | --- | --- | --- |\n" + "".join(rows))
+    ignored = ", ".join(f"`--{flag.name}`" for flag in FLAGS if flag.kind == "ignored")
+    parts.append(f"\nAs in etcd, these flags of etcd 0.4 are accepted and ignored: {ignored}.\n")
     return "".join([*parts, GATES_INTRODUCTION, *map(_gate_row, GATES)])
 
 

@@ -22,7 +22,7 @@ from etcdkit.base.log import build_logger, close_logger, log_fatal, log_info, lo
 from etcdkit.base.passwords import hide_passwords
 from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
 from etcdkit.embed.log_setup import build_configured_logger
-from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, NotSupportedYet, ShadowedVariable, StartError
 from etcdkit.embed.settings.flags import HelpWanted, ParsedServerFlags, UsageError, parse_arguments
 from etcdkit.embed.settings.initial_cluster import check_before_resolving
@@ -83,7 +83,9 @@ def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepare
         raise EarlyExit(EXIT_REFUSED) from None
     finally:
         close_logger(early)
-    _log_raised_timeouts(config, log)
+    for text, fields in parsed.warnings:
+        log_warn(log, text, **fields)
+    _log_overridden(config, log)
     try:
         return Prepared(_check(config, arguments, log, path=_file_name(parsed, environment)), log)
     except BaseException:
@@ -91,7 +93,15 @@ def prepare(arguments: Sequence[str], environment: Mapping[str, str]) -> Prepare
         raise
 
 
-def _log_raised_timeouts(config: Config, log: logging.Logger) -> None:
+def _log_overridden(config: Config, log: logging.Logger) -> None:
+    """Log the settings that are accepted, but do not hold as they were given."""
+    if config.enable_v2 and config.is_enable_v2_given and config.v2_deprecation != V2_NOT_YET:
+        # Go's etcd refuses this. Releases of etcdkit have started with it.
+        log_warn(
+            log, "ignoring --enable-v2: --v2-deprecation turns the v2 API off", v2_deprecation=config.v2_deprecation
+        )
+    if config.metrics not in ("", "basic", "extensive"):
+        log_warn(log, "--metrics is neither basic nor extensive; using basic", metrics=config.metrics)
     for name, wanted, used in (
         ("raft-read-timeout", config.raft_read_timeout_seconds, config.raft_read_seconds),
         ("raft-write-timeout", config.raft_write_timeout_seconds, config.raft_write_seconds),
@@ -128,7 +138,9 @@ def _gather(
         raise EarlyExit(EXIT_OK)
     path = _file_name(parsed, environment)
     if path:
-        return config_of_file(_read_file(path, log))
+        of_file = _read_file(path, log)
+        parsed.warnings += of_file.warnings
+        return config_of_file(of_file)
     add_variables(parsed, environment, log)
     for name in parsed.ignored:
         log_warn(log, "flag is no longer supported; ignoring it", flag=f"-{name}")

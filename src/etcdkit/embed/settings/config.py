@@ -19,7 +19,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, parse_gates
-from etcdkit.embed.settings.flag_table import LOG_ROTATION_DEFAULT
+from etcdkit.embed.settings.flag_table import BY_NAME, LOG_ROTATION_DEFAULT
+from etcdkit.embed.settings.flags import choices_text, parse_value
 from etcdkit.server.settings import NAME_DEFAULT, ServerSettings, usual
 
 PEER_URL_DEFAULT: Final = "http://localhost:2380"
@@ -111,7 +112,9 @@ class Config(ServerSettings):
     client_key_file: str = ""
     client_cert_auth: bool = False
     client_crl_file: str = ""
-    client_cert_allowed_hostname: str | tuple[str, ...] = ""  # A text is comma-separated, also in the two for peers.
+    client_cert_allowed_hostname: str | tuple[str, ...] = ""  # A text is comma-separated, also in the other three.
+    client_cert_allowed_cn: str | tuple[str, ...] = ""
+    client_skip_client_san_verification: bool = False
     trusted_ca_file: str = ""
     auto_tls: bool = False
     peer_cert_file: str = ""
@@ -208,6 +211,12 @@ class Config(ServerSettings):
         for name, is_enabled in parse_gates(self.feature_gates).items():
             if name in GATES:
                 object.__setattr__(self, GATES[name].field, is_enabled)
+        # A program that embeds a member passes no parser, and an unknown word must not open the dashboard.
+        flag = BY_NAME["enable-dashboard"]
+        try:
+            object.__setattr__(self, "enable_dashboard", parse_value(flag, str(self.enable_dashboard)))
+        except ValueError:
+            raise ValueError(f"invalid enable_dashboard {self.enable_dashboard!r}; {choices_text(flag)}") from None
 
     @property
     def may_drop_v2_content(self) -> bool:

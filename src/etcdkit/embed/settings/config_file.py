@@ -1,67 +1,50 @@
 """Reads `--config-file`: YAML, or JSON as a part of it. The file then contains all settings; flags are ignored.
 
-Keys are the names of the flags, in upper or lower case, with these exceptions:
+`file_keys` has the keys; case does not matter, and null means that a key is not set. This module checks the type of a
+value, with the error texts of Go's JSON decoder. The value itself is parsed and checked like that of the flag.
 
-    client-transport-security, peer-transport-security    maps with the settings of the TLS flags
-    socket-options                                        a map: reuse-port, reuse-address
-    log-outputs, cipher-suites                            lists
-    experimental-snapshot-catch-up-entries                spelled like this
-    initial-cluster-state                                 checked with all other settings, not here
-    durations                                             whole nanoseconds
+    durations                      whole nanoseconds, or a text such as `5s`
+    log-outputs, cipher-suites     lists
+    keys that Go's etcd lacks      also the flag's text in quotes; a list where the flag has commas
+
+No key is dropped in silence. One that is not read causes a warning, because files for other versions have such keys.
+It stops the start if Go's etcd would act on it, or if it has the name of a setting about access that does not hold.
 
 The file is in UTF-8, UTF-16 or UTF-32, with any line ends; comments may be in any code page.
-
-Unknown keys are ignored, and null means that a key is not set, as in etcd: its own sample file has unknown keys. etcd
-converts the YAML to JSON and decodes that into a Go struct; the error texts are those of Go's decoder.
 
 Upstream: embed.ConfigFromFile.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.base.go_text import quote_text
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
-from etcdkit.embed.settings.feature_gates import parse_gates
-from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, ServerFlag
-from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text
-from etcdkit.embed.settings.go_yaml import find_line_with, load_document
-from etcdkit.embed.settings.urls import UrlError, parse_urls
+from etcdkit.embed.settings.file_keys import KEYS, MAPS, UNSUPPORTED, find_nearest, find_same_names, is_about_access
+from etcdkit.embed.settings.flag_table import OURS, ServerFlag
+from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text, parse_value
+from etcdkit.embed.settings.go_yaml import find_dropped_keys, find_line_with, load_document
 
 # A configuration has a page or two; a larger file is a mistake.
 FILE_BYTES_MAX: Final = 1024 * 1024
+# Likewise; and the search for the nearest key takes some milliseconds.
+UNKNOWN_KEYS_MAX: Final = 1000
+# A number below this, a millisecond, was probably not meant as nanoseconds.
+PLAUSIBLE_NANOSECONDS_MIN: Final = 1_000_000
 
 _DECODE: Final = "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal"
 
 # Names of Go's types, as they appear in the error texts.
-_GO_TYPES: Final = {"duration": "time.Duration", "strings": "[]string", "cipher-suites": "[]string", "bool": "bool"}
+_GO_TYPES: Final = {"duration": "time.Duration", "bool": "bool", **{kind: kind for kind in NUMBER_RANGES}}
 _NUMERIC_TYPES: Final = frozenset({*NUMBER_RANGES, "time.Duration"})
-# Keys with a list as their value; all other lists are comma-separated texts, as in flags.
 _LIST_KEYS: Final = frozenset({"log-outputs", "cipher-suites"})
-_NAME_LIST_KEYS: Final = frozenset({"allowed-cn", "allowed-hostname"})
-
-_TLS_KEYS: Final[Mapping[str, str]] = {
-    "cert-file": "cert-file",
-    "key-file": "key-file",
-    "client-cert-file": "client-cert-file",
-    "client-key-file": "client-key-file",
-    "client-cert-auth": "client-cert-auth",
-    "trusted-ca-file": "trusted-ca-file",
-    "auto-tls": "auto-tls",
-}
-_SECURITY_FLAGS: Final[Mapping[str, Mapping[str, str]]] = {
-    "client-transport-security": {**_TLS_KEYS, "allowed-hostname": "client-cert-allowed-hostname"},
-    "peer-transport-security": {
-        **{key: f"peer-{name}" for key, name in _TLS_KEYS.items()},
-        "allowed-cn": "peer-cert-allowed-cn",
-        "allowed-hostname": "peer-cert-allowed-hostname",
-        "skip-client-san-verification": "experimental-peer-skip-client-san-verification",
-    },
-}
-_SOCKET_FLAGS: Final = {"reuse-port": "socket-reuse-port", "reuse-address": "socket-reuse-address"}
+_URL_KINDS: Final = ("urls", "urls-or-star")
+_EMPTY: Final[tuple[object, ...]] = (None, "", [])
 
 
 class ConfigFileExit(Exception):
@@ -70,22 +53,71 @@ class ConfigFileExit(Exception):
 
 def read_config_file(path: str) -> ParsedServerFlags:
     """Return the settings of the file. Raise ConfigError or ConfigFileExit."""
-    document = _load(_read(path))
+    text = _read(path)
+    document = _load(text)
     if document is None:
         document = {}
     if not isinstance(document, dict):
         raise ConfigError(f"{_DECODE} {_json_kind(document)} into Go value of type embed.configYAML")
     parsed = ParsedServerFlags()
-    settings = {str(key).lower(): value for key, value in document.items()}
-    for flag in FLAGS:
-        key = flag.file_key
-        if key is not None and settings.get(key) is not None:
-            parsed.values[flag.name] = _read_value(flag, key, settings[key])
-    for key, flags in (*_SECURITY_FLAGS.items(), ("socket-options", _SOCKET_FLAGS)):
-        if settings.get(key) is not None:
-            _read_map(parsed, key, flags, settings[key])
-    _split_urls(parsed)
+    for key, line in find_dropped_keys(text):
+        parsed.warn("ignoring a key that is repeated below, or is not in the first document", key=key, line=line)
+    settings = sorted(_flatten(document), key=lambda setting: "." in setting[0])  # a key in a map takes precedence
+    for key, value in settings:
+        if key in KEYS:
+            _set(parsed, key, value)
+    unknown = [(key, value) for key, value in settings if key not in KEYS]
+    if len(unknown) > UNKNOWN_KEYS_MAX:
+        raise ConfigError(f"{Path(path)}: more than {UNKNOWN_KEYS_MAX} unknown keys")
+    for key, value in unknown:
+        if value not in _EMPTY:
+            _check_unknown(parsed, key, value)
+        parsed.warn("ignoring an unknown key of the configuration file", key=key, nearest_known_key=find_nearest(key))
     return parsed
+
+
+def _flatten(settings: dict[object, object], prefix: str = "") -> Iterator[tuple[str, object]]:
+    """Yield the keys that are set, with their values; those in known maps as paths."""
+    for name, value in settings.items():
+        key = prefix + str(name).lower()
+        if key not in MAPS:
+            if value is not None:
+                yield key, value
+        elif isinstance(value, dict):
+            yield from _flatten(value, f"{key}.")
+        elif value not in _EMPTY:
+            raise _refuse(value, key, "embed.securityConfig" if key.endswith("-security") else "struct")
+
+
+def _set(parsed: ParsedServerFlags, key: str, value: object) -> None:
+    flag = KEYS[key]
+    if value == "" and flag.kind in (*_URL_KINDS, "select"):
+        return
+    setting = _read_value(flag, key, value)
+    earlier = parsed.values.get(flag.name, setting)
+    if earlier not in (setting, "", ()):
+        if value in _EMPTY:
+            return
+        if is_about_access(flag):
+            raise ConfigError(f"{flag.name} is set twice, to different values", f"keep only the key {key}")
+        parsed.warn("a setting has two keys in the configuration file; this one counts", key=key, setting=flag.name)
+    if flag.kind == "duration" and isinstance(value, int) and 0 < value < PLAUSIBLE_NANOSECONDS_MIN:
+        parsed.warn("a duration without a unit is in nanoseconds; for seconds, write 5s", key=key, nanoseconds=value)
+    parsed.values[flag.name] = setting
+
+
+def _check_unknown(parsed: ParsedServerFlags, key: str, value: object) -> None:
+    """Raise ConfigError if the member must not start without this key."""
+    meant = [known for known in find_same_names(key) if is_about_access(KEYS[known])]
+    for known in meant:
+        flag = KEYS[known]
+        with suppress(ConfigError, ConfigFileExit):
+            if _read_value(flag, known, value) == parsed.values.get(flag.name, parse_value(flag, flag.default)):
+                return
+    if meant:
+        raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(meant)}")
+    if value and key.startswith(UNSUPPORTED):
+        raise ConfigError(f"the key {quote_text(key)} is not supported", "remove it; docs/flags.md has the keys")
 
 
 def _read(path: str) -> str:
@@ -153,82 +185,43 @@ def _refuse(value: object, key: str, go_type: str) -> ConfigError:
 
 
 def _read_value(flag: ServerFlag, key: str, value: object) -> object:
-    """Return the value of a flag; for URL lists their text, which is split later."""
-    kind = flag.kind
-    if key in _LIST_KEYS:
-        if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
+    """Return the value for Config."""
+    is_strict = key == (flag.key or flag.name) and flag.section != OURS  # of Go's keys outside maps
+    takes_list = "-allowed-" in flag.name or (flag.kind == "strings" and not is_strict)
+    if key in _LIST_KEYS or (takes_list and isinstance(value, list)):
+        if not isinstance(value, list) or not all(
+            isinstance(item, str if is_strict else str | int | float) for item in value
+        ):
             raise _refuse(value, key, "[]string")
-        return tuple(value)
-    if kind == "bool":
-        if not isinstance(value, bool):
-            raise _refuse(value, key, "bool")
-        return value
-    if kind in NUMBER_RANGES or kind == "duration":
-        return _read_number(flag, key, value)
+        return tuple(map(str, value))  # not joined: a common name may contain a comma
     if flag.name == "proxy" and value not in flag.choices:  # `off` without quotes is a boolean in YAML, also for etcd
         raise ConfigFileExit("unexpected error setting up proxyFlag: invalid value")
-    if flag.name == "behave-as" and isinstance(value, float):  # 3.6 without quotes is a number in YAML
-        return str(value)
-    if not isinstance(value, str):
-        raise _refuse(value, key, "string")
-    if kind == "strings":
-        return tuple(sorted(set(value.split(","))))
-    if kind == "gates":
-        try:
-            parse_gates(value)
-        except ValueError as error:
-            raise ConfigError(str(error), choices_text(flag)) from None
-    return value
-
-
-def _read_number(flag: ServerFlag, key: str, value: object) -> object:
-    go_type = _GO_TYPES.get(flag.kind, flag.kind)
-    lowest, highest = NUMBER_RANGES.get(flag.kind, NUMBER_RANGES["int64"])
-    if isinstance(value, bool) or not isinstance(value, int) or not lowest <= value <= highest:
-        raise _refuse(value, key, go_type)
-    return value / 1e9 if flag.kind == "duration" else value
-
-
-def _read_map(parsed: ParsedServerFlags, name: str, flags: Mapping[str, str], value: object) -> None:
-    if not isinstance(value, dict):
-        if name == "socket-options":
-            return  # etcd ignores it, too
-        raise _refuse(value, name, "embed.securityConfig")
-    for key, setting in value.items():
-        flag = BY_NAME.get(flags.get(str(key).lower(), ""))
-        if flag is None or setting is None:
-            continue
-        if flag.kind == "bool" and not isinstance(setting, bool):
-            if name == "socket-options":
-                continue
-            raise _refuse(setting, f"{name}.{key}", "bool")
-        if isinstance(setting, list) and str(key).lower() in _NAME_LIST_KEYS:
-            parsed.values[flag.name] = tuple(map(str, setting))  # not joined: a common name may contain a comma
-        elif isinstance(setting, list | dict):
-            raise _refuse(setting, f"{name}.{key}", "string")
-        else:
-            parsed.values[flag.name] = setting if flag.kind == "bool" else str(setting)
-
-
-def _split_urls(parsed: ParsedServerFlags) -> None:
-    """Replace the texts of URL settings by lists; an empty text counts as not set."""
-    for name, shown in (
-        ("listen-peer-urls", "listen-peer-urls"),
-        ("listen-client-urls", "listen-client-urls"),
-        ("listen-client-http-urls", "listen-client-http-urls"),
-        ("initial-advertise-peer-urls", "initial-advertise-peer-urls"),
-        ("advertise-client-urls", "advertise-peer-urls"),  # the wrong name is etcd's
-        ("listen-metrics-urls", "listen-metrics-urls"),
-    ):
-        _split(parsed, name, lambda text: parse_urls(text), f"unexpected error setting up {shown}")
-    _split(parsed, "cors", lambda text: ("*",) if text == "*" else parse_urls(text), "unexpected error setting up cors")
-
-
-def _split(parsed: ParsedServerFlags, name: str, parse: Callable[[str], tuple[str, ...]], complaint: str) -> None:
-    text = parsed.values.pop(name, None)
-    if not text:
-        return
+    text = _flag_text(flag, key, value, is_strict=is_strict)
+    if flag.name == "initial-cluster-state":
+        return text  # etcd checks it later, with another error text
     try:
-        parsed.values[name] = parse(str(text))
-    except UrlError as error:
-        raise ConfigFileExit(f"{complaint}: {error}") from None
+        return parse_value(flag, text.lower() if flag.choices else text)
+    except ValueError as error:
+        if flag.kind in _URL_KINDS:
+            shown = "advertise-peer-urls" if key == "advertise-client-urls" else key  # the wrong name is etcd's
+            raise ConfigFileExit(f"unexpected error setting up {shown}: {error}") from None
+        complaint = "" if flag.kind == "gates" else f"invalid value {quote_text(text)} for {key}: "
+        raise ConfigError(f"{complaint}{error}", choices_text(flag)) from None
+
+
+def _flag_text(flag: ServerFlag, key: str, value: object, *, is_strict: bool) -> str:
+    """Return the value as it would be written in the flag. Raise ConfigError if it has the wrong type."""
+    go_type = _GO_TYPES.get(flag.kind, "string")
+    if isinstance(value, str):
+        if go_type == "string" or flag.kind == "duration" or not is_strict:
+            return value
+    elif go_type in _NUMERIC_TYPES:
+        lowest, highest = NUMBER_RANGES.get(flag.kind, NUMBER_RANGES["int64"])
+        if type(value) is int and lowest <= value <= highest:
+            return f"{value}ns" if flag.kind == "duration" else str(value)
+    elif go_type == "bool":
+        if isinstance(value, bool):
+            return str(value)
+    elif isinstance(value, int | float) and ("." in key or (flag.choices and not is_strict)):
+        return str(value).lower()  # without quotes, 3.6 is a number and `off` a boolean
+    raise _refuse(value, key, go_type)

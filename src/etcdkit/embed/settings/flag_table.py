@@ -34,7 +34,7 @@ WORKS: Final = "works"
 HARMLESS: Final = "harmless"
 REFUSED: Final = "refused"
 
-# For flags that a configuration file cannot set.
+# For flags whose name is no key in the configuration file of Go's etcd. `file_keys` has ours.
 NO_KEY: Final = "-"
 
 MEMBER: Final = "Member"
@@ -78,7 +78,7 @@ class ServerFlag:
     support: Support
     help: str
     field: str = ""  # Of Config; empty: the flag's name with underscores and, for quantities, the unit.
-    key: str = ""  # In a configuration file; empty: the flag's name. NO_KEY: none.
+    key: str = ""  # In the configuration file of Go's etcd, outside its maps; empty: the flag's name. NO_KEY: none.
     choices: tuple[str, ...] = ()
     note: str = ""  # For docs/flags.md: which values are refused, or why it has no effect.
 
@@ -93,12 +93,6 @@ class ServerFlag:
     def shown_default(self) -> str:
         """The default as `--help` prints it."""
         return "${name}.etcd" if self.name == "data-dir" else self.default
-
-    @property
-    def file_key(self) -> str | None:
-        if self.key == NO_KEY or self.kind == "ignored":
-            return None
-        return self.key or self.name
 
     @property
     def variable(self) -> str:
@@ -159,7 +153,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("initial-cluster-token", "string", "etcd-cluster", CLUSTERING, WORKS, "Keeps clusters with equal URLs apart: it enters every id."),
     ServerFlag("advertise-client-urls", "urls", "http://localhost:2379", CLUSTERING, WORKS, "URLs under which clients reach this member; they are told to clients."),
     ServerFlag("discovery", "string", "", CLUSTERING, WORKS, "URL of a v2 discovery token.", note="`https` believes the authorities of the system; SSL_CERT_FILE names others."),
-    ServerFlag("discovery-fallback", "select", "proxy", CLUSTERING, WORKS, "What to do when the cluster of --discovery is full: 'exit', or 'proxy': be a v2 proxy.", key=NO_KEY, choices=("exit", "proxy"), note="`exit` with `--behave-as` 3.6 or 3.7."),
+    ServerFlag("discovery-fallback", "select", "proxy", CLUSTERING, WORKS, "What to do when the cluster of --discovery is full: 'exit', or 'proxy': be a v2 proxy.", choices=("exit", "proxy"), note="`exit` with `--behave-as` 3.6 or 3.7."),
     ServerFlag("discovery-proxy", "string", "", CLUSTERING, WORKS, "HTTP proxy towards the discovery service.", note="An `https` service is reached by CONNECT."),
     ServerFlag("discovery-srv", "string", "", CLUSTERING, WORKS, "Domain whose SRV records list the members."),
     ServerFlag("discovery-srv-name", "string", "", CLUSTERING, WORKS, "Suffix of the SRV names that are asked for."),
@@ -168,7 +162,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("auto-compaction-retention", "string", "0", CLUSTERING, WORKS, "How much history to keep: a duration or a number of revisions (0: all)."),
     ServerFlag("auto-compaction-mode", "string", "periodic", CLUSTERING, WORKS, "Meaning of the retention: 'periodic' is a duration, hours when no unit is given; 'revision' counts revisions."),
     ServerFlag("enable-v2", "bool", "true", CLUSTERING, WORKS, "Serve the v2 API.", note="On by default, as up to 3.3; [consequences](v2-api.md)."),
-    ServerFlag("v2-deprecation", "select", "not-yet", CLUSTERING, WORKS, "How far the v2 store is given up.", choices=("gone", "not-yet", "write-only", "write-only-drop-data", "write-only-skip-check"), note="From `write-only` on, the v2 API is off and `--enable-v2` is refused. So is a start with keys of the v2 API, except with `write-only-skip-check`."),
+    ServerFlag("v2-deprecation", "select", "not-yet", CLUSTERING, WORKS, "How far the v2 store is given up.", choices=("gone", "not-yet", "write-only", "write-only-drop-data", "write-only-skip-check"), note="From `write-only` on, the v2 API is off, even with `--enable-v2`. A start with keys of the v2 API is refused, except with `write-only-skip-check`."),
     # --- Security
     ServerFlag("cert-file", "string", "", SECURITY, WORKS, "Certificate shown to clients.", key=NO_KEY),
     ServerFlag("key-file", "string", "", SECURITY, WORKS, "Key of the certificate shown to clients.", key=NO_KEY),
@@ -232,7 +226,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("experimental-enable-lease-checkpoint-persist", "bool", "false", EXPERIMENTAL, WORKS, "Keep the replicated remaining time on disk."),
     ServerFlag("experimental-compaction-batch-limit", "int", "1000", EXPERIMENTAL, WORKS, "Revisions that one step of a compaction deletes (0: 1000)."),
     ServerFlag("experimental-compaction-sleep-interval", "duration", "10ms", EXPERIMENTAL, WORKS, "Pause between two steps of a compaction (0s: 10ms)."),
-    ServerFlag("experimental-peer-skip-client-san-verification", "bool", "false", EXPERIMENTAL, WORKS, "Do not compare peers' addresses with their certificates.", key="-"),
+    ServerFlag("experimental-peer-skip-client-san-verification", "bool", "false", EXPERIMENTAL, WORKS, "Do not compare peers' addresses with their certificates.", key=NO_KEY),
     ServerFlag("experimental-watch-progress-notify-interval", "duration", "10m", EXPERIMENTAL, WORKS, "Time between two progress notifications of an idle watch, at least 100ms (0s: 10m)."),
     ServerFlag("experimental-downgrade-check-time", "duration", "5s", EXPERIMENTAL, WORKS, "Time between two looks whether a running downgrade is done; 0: never."),
     ServerFlag("experimental-warning-apply-duration", "duration", "100ms", EXPERIMENTAL, WORKS, "Applying an entry for longer than this is worth a warning."),
@@ -301,7 +295,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     # --- Unsafe
     ServerFlag("force-new-cluster", "bool", "false", UNSAFE, WORKS, "Make a cluster of one member out of what is left of a larger one."),
     ServerFlag("unsafe-no-fsync", "bool", "false", UNSAFE, WORKS, "Do not wait for the disk. A crash then loses acknowledged writes."),
-    # --- Not in the help text
+    # --- Not among the sections of the help text
     ServerFlag("config-file", "string", "", UNLISTED, WORKS, "YAML or JSON file to take the whole configuration from.", key=NO_KEY),
     ServerFlag("version", "bool", "false", UNLISTED, WORKS, "Print the version and exit.", key=NO_KEY),
     *(
@@ -313,6 +307,12 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
         )
     ),
 )
+
+# Settings that have a key in the map client-transport-security, but no flag.
+FILE_ONLY: Final[dict[str, ServerFlag]] = {flag.name: flag for flag in (
+    ServerFlag("client-cert-allowed-cn", "string", "", SECURITY, WORKS, "Common names; a client certificate must have one of them.", key=NO_KEY),
+    ServerFlag("client-skip-client-san-verification", "bool", "false", SECURITY, WORKS, "On the metrics port, do not compare addresses with certificates.", key=NO_KEY),
+)}
 # fmt: on
 
 # Flags of the command itself, which are not settings of a member.

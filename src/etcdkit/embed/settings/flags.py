@@ -6,16 +6,19 @@ The result, ParsedServerFlags, only stores the given values; `precedence` makes 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 
 from etcdkit.base.duration import parse_nanoseconds
 from etcdkit.base.go_flags import UndefinedFlag, invalid_value_text, short_reason, take_flags
-from etcdkit.base.go_text import GoError, parse_bool, parse_int, parse_uint, quote_text
+from etcdkit.base.go_text import SPACES, GoError, parse_bool, parse_int, parse_uint, quote_text
 from etcdkit.embed.settings.feature_gates import GATES, STAGE_GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, ServerFlag
 from etcdkit.embed.settings.urls import UrlError, parse_urls
 
 INVALID_VALUE: Final = "invalid value"
+
+# Other words for the choices "true" and "false": those that YAML has.
+_SWITCH_WORDS: Final = dict.fromkeys(("on", "yes", "y", "1"), "true") | dict.fromkeys(("off", "no", "n", "0"), "false")
 
 # [lowest, highest] value of each integer kind; Go's int and uint have 64 bits here.
 NUMBER_RANGES: Final = {
@@ -39,9 +42,13 @@ class ParsedServerFlags:
     """Parsed values by flag name, in the given order; the last one counts."""
 
     def __init__(self) -> None:
-        self.values: dict[str, object] = {}  # Invariant: keys are names of BY_NAME; values are parsed.
+        self.values: dict[str, object] = {}  # Invariant: keys are in BY_NAME or FILE_ONLY; values are parsed.
         self.ignored: list[str] = []  # flags of etcd 0.4 that were given
         self.positional: list[str] = []
+        self.warnings: list[tuple[str, dict[str, Any]]] = []  # for the log, which is not open yet
+
+    def warn(self, text: str, **fields: object) -> None:
+        self.warnings.append((text, fields))
 
     def set(self, flag: ServerFlag, text: str) -> None:
         """Store a value. Raise ValueError with Go's text if it is invalid."""
@@ -83,8 +90,10 @@ def choices_text(flag: ServerFlag) -> str:
 
 
 def parse_value(flag: ServerFlag, text: str) -> object:
-    """Return the value for Config. Raise ValueError with Go's text."""
+    """Return the value of a flag, a variable or a key for Config. Raise ValueError with Go's text."""
     kind = flag.kind
+    if kind == "gates":
+        parse_gates(text)
     if kind in ("string", "gates"):
         return text
     if kind in ("bool", "duration") or kind in NUMBER_RANGES:
@@ -92,14 +101,20 @@ def parse_value(flag: ServerFlag, text: str) -> object:
     if kind in ("urls", "urls-or-star"):
         return _parse_url_list(flag, text)
     if kind == "strings":
-        return () if text == flag.default == "" else tuple(sorted(set(text.split(","))))
+        return () if text == flag.default == "" else tuple(sorted(set(_split(text))))
     if kind == "cipher-suites":
-        return tuple(text.split(",")) if text else ()
+        return tuple(_split(text)) if text else ()
     assert kind == "select", kind
+    if "true" in flag.choices:
+        text = _SWITCH_WORDS.get(text.lower(), text.lower())
     if text not in flag.choices:
         # Only this flag's error quotes the value.
         raise ValueError(f"{INVALID_VALUE} {quote_text(text)}" if flag.name == "v2-deprecation" else INVALID_VALUE)
     return text
+
+
+def _split(text: str) -> list[str]:
+    return [item.strip(SPACES) for item in text.split(",")]
 
 
 def _parse_scalar(kind: str, text: str) -> float:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import math
 import re
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
 
@@ -69,6 +70,22 @@ def load_document(text: str) -> Any:
         raise ValueError(f"yaml: {_place(error)}{error.problem}") from None
     except yaml.YAMLError as error:
         raise ValueError(f"yaml: {error}") from None
+
+
+def find_dropped_keys(text: str) -> list[tuple[str, int]]:
+    """Return name and line of the keys, in the first two levels, that are repeated below or in a later document."""
+    dropped: list[yaml.Node] = []
+    with suppress(yaml.YAMLError):  # in a later document, which etcd does not parse
+        for number, root in enumerate(yaml.compose_all(text, Loader=GoLoader)):
+            for node in dict.fromkeys([root, *(value for _, value in _pairs(root))]):
+                keys = [key for key, _ in _pairs(node) if isinstance(key, yaml.ScalarNode) and key.tag != _MERGE]
+                last = {key.value: key for key in keys}
+                dropped += [key for key in keys if number or last[key.value] is not key]
+    return [(key.value, key.start_mark.line + 1) for key in dropped]
+
+
+def _pairs(node: yaml.Node) -> list[tuple[yaml.Node, yaml.Node]]:
+    return node.value if isinstance(node, yaml.MappingNode) else []
 
 
 def find_line_with(text: str, character: str) -> int | None:

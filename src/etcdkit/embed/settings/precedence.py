@@ -13,7 +13,7 @@ Dependencies:
 from __future__ import annotations
 
 import dataclasses
-from typing import Any
+from typing import Any, Final
 
 from etcdkit.embed.settings.config import (
     CLIENT_URL_DEFAULT,
@@ -24,10 +24,12 @@ from etcdkit.embed.settings.config import (
 from etcdkit.embed.settings.default_host import find_default_host
 from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.feature_gates import GATES, format_gates, parse_gates
-from etcdkit.embed.settings.flag_table import BY_NAME, COMMAND_FLAGS
+from etcdkit.embed.settings.flag_table import BY_NAME, COMMAND_FLAGS, FILE_ONLY
 from etcdkit.embed.settings.flags import ParsedServerFlags
 from etcdkit.embed.settings.urls import Url, parse_url
 from etcdkit.server.settings import NAME_DEFAULT
+
+_FIELDS: Final = {name: flag.config_field for name, flag in (BY_NAME | FILE_ONLY).items()}
 
 
 def config_of_flags(parsed: ParsedServerFlags) -> Config:
@@ -48,20 +50,14 @@ def config_of_file(parsed: ParsedServerFlags) -> Config:
     has_discovery = config.has_discovery_service or bool(config.discovery_srv)
     if has_discovery and config.initial_cluster == INITIAL_CLUSTER_DEFAULT:
         config = dataclasses.replace(config, initial_cluster="")
-    return dataclasses.replace(
-        config,
-        initial_cluster_state=config.initial_cluster_state or "new",
-        self_signed_cert_validity_years=config.self_signed_cert_validity_years or 1,
-    )
+    return dataclasses.replace(config, self_signed_cert_validity_years=config.self_signed_cert_validity_years or 1)
 
 
 def _config_of(parsed: ParsedServerFlags) -> Config:
     _check_gates_against_flags(parsed)
     # Names of 3.5 first, so that those of 3.6, which lack the prefix, take precedence.
     names = sorted(parsed.values, key=lambda name: (not name.startswith("experimental-"), name))
-    changes: dict[str, Any] = {
-        BY_NAME[name].config_field: parsed.values[name] for name in names if name not in COMMAND_FLAGS
-    }
+    changes: dict[str, Any] = {_FIELDS[name]: parsed.values[name] for name in names if name not in COMMAND_FLAGS}
     config = Config(**changes)
     # `auto` is not settled here and counts as 3.5. So does it for a new member, the only one that uses discovery.
     if config.behavior.refuses_both_flag_names:
@@ -81,7 +77,7 @@ def _check_one_name_each(parsed: ParsedServerFlags) -> None:
 
 def _check_gates_against_flags(parsed: ParsedServerFlags) -> None:
     """Raise ConfigError if a feature is set by its gate and by its flag of 3.5, even to the same value."""
-    flags = {BY_NAME[name].config_field: name for name in parsed.values}
+    flags = {_FIELDS[name]: name for name in parsed.values}
     for name, is_enabled in parse_gates(str(parsed.values.get("feature-gates", ""))).items():
         if name in GATES and (flag := flags.get(GATES[name].field)):
             gate = f"--feature-gates={format_gates({name: is_enabled})}"

@@ -10,11 +10,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 from etcdkit.base.duration import format_duration
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_retention
-from etcdkit.embed.settings.config import V2_NOT_YET, Config
+from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
 from etcdkit.embed.settings.urls import UrlError, check_bind_urls, check_host_urls, parse_url
@@ -29,8 +28,6 @@ TLS_VERSIONS: Final = ("", "TLS1.2", "TLS1.3")
 
 def check_config(config: Config) -> None:
     """Raise ConfigError if a setting is invalid or contradicts another one."""
-    if config.behave_as not in BEHAVE_AS_CHOICES:
-        raise ConfigError(f'unknown behave-as "{config.behave_as}" (must be one of: {", ".join(BEHAVE_AS_CHOICES)})')
     _check_urls(config)
     _check_bootstrap_choice(config)
     _check_timeouts(config)
@@ -167,8 +164,6 @@ def check_start(config: Config) -> None:
     has_certificate = bool(config.cert_file or config.key_file or config.auto_tls)
     if not has_certificate and any(parse_url(text).is_secure for text in config.listen_metrics_urls):
         raise StartError("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
-    if config.enable_v2 and config.is_enable_v2_given and config.v2_deprecation != V2_NOT_YET:
-        raise StartError(f"--enable-v2 and --v2-deprecation={config.v2_deprecation} are mutually exclusive")
     if not config.is_discovered:
         parse_initial_cluster(config.initial_cluster)
     read_compaction_retention(config)

@@ -6,7 +6,9 @@ import json
 
 import pytest
 
+from etcdkit.base.log import close_logger
 from etcdkit.cli.etcd.start import EXIT_REFUSED, EXIT_USAGE, SHADOWED_ADVICE, SHADOWED_TEXT, EarlyExit, prepare
+from etcdkit.embed.v2_guard import is_v2_served
 
 
 def refusal(capfd: pytest.CaptureFixture[str], arguments: list[str], variables: dict[str, str]) -> tuple[int, str]:
@@ -75,3 +77,28 @@ def test_a_url_in_a_variable_is_logged_without_its_password(capfd, variable):
     _, log = refusal(capfd, ["--heartbeat-interval=0"], {variable: "http://u:s3cret@h:1"})
 
     assert "http://u:(hidden)@h:1" in log and "s3cret" not in log
+
+
+def warnings_of_start(capfd, tmp_path, *flags):
+    """Return the settings of a start that succeeds, and its warnings."""
+    prepared = prepare(["etcd", f"--data-dir={tmp_path / 'data'}", *flags], {})
+    close_logger(prepared.log)
+    lines = map(json.loads, capfd.readouterr().err.splitlines())
+    return prepared.config, [line for line in lines if line["level"] == "warn"]
+
+
+@pytest.mark.parametrize("stage", ["write-only", "write-only-skip-check", "write-only-drop-data", "gone"])
+def test_a_v2_api_that_is_both_asked_for_and_given_up_is_off_with_a_warning(capfd, tmp_path, stage):
+    config, (warning,) = warnings_of_start(capfd, tmp_path, "--enable-v2", f"--v2-deprecation={stage}")
+
+    assert not is_v2_served(config)
+    assert warning["msg"].startswith("ignoring --enable-v2") and warning["v2-deprecation"] == stage
+    assert warnings_of_start(capfd, tmp_path, f"--v2-deprecation={stage}")[1] == []
+
+
+def test_what_is_ignored_in_a_file_is_logged(capfd, tmp_path):
+    (tmp_path / "etcd.yml").write_text(f"data-dir: {tmp_path}/data\nmax-wal: 3\nmetrics: Extensive\n")
+
+    _, (key, metrics) = warnings_of_start(capfd, tmp_path, f"--config-file={tmp_path}/etcd.yml")
+
+    assert (key["key"], key["nearest-known-key"], metrics["metrics"]) == ("max-wal", "max-wals", "Extensive")

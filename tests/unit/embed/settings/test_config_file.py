@@ -1,4 +1,4 @@
-"""Configuration files: keys, kinds, what passes silently. Refusals are compared with the real etcd in tests/compat."""
+"""Configuration files: formats and types of values. Refusals are compared with the real etcd in tests/compat."""
 
 from __future__ import annotations
 
@@ -103,16 +103,8 @@ def test_listening_elsewhere_keeps_the_default_advertised(tmp_path: Path) -> Non
     assert config.advertise_client_urls == ("http://localhost:2379",)
 
 
-def test_what_passes_silently(tmp_path: Path) -> None:
-    text = "unknown: 1\nname: null\ndiscovery-fallback: proxy\nraft-read-timeout: x\ntrusted-ca-file: x\n"
-    text += "listen-peer-urls: ''\n"
-
-    assert read(tmp_path, text) == Config()
-
-
-def test_the_odd_spelling_of_catch_up_entries(tmp_path: Path) -> None:
-    assert read(tmp_path, "experimental-snapshot-catch-up-entries: 5\n").snapshot_catchup_entries == 5
-    assert read(tmp_path, "experimental-snapshot-catchup-entries: 5\n") == Config()
+def test_null_and_empty_urls_are_not_set(tmp_path: Path) -> None:
+    assert read(tmp_path, "name: null\nlisten-peer-urls: ''\nclient-transport-security:\n") == Config()
 
 
 def test_a_wrong_url_ends_the_program_without_a_log_line(tmp_path: Path) -> None:

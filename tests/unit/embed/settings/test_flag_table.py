@@ -10,7 +10,16 @@ import pytest
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
-from etcdkit.embed.settings.flag_table import BY_NAME, FLAGS, REFUSED, SECTIONS, WORKS, ServerFlag, setting_flags
+from etcdkit.embed.settings.flag_table import (
+    BY_NAME,
+    FILE_ONLY,
+    FLAGS,
+    REFUSED,
+    SECTIONS,
+    WORKS,
+    ServerFlag,
+    setting_flags,
+)
 from etcdkit.embed.settings.flags import parse_value
 from tests.generators import load_generator
 
@@ -29,6 +38,7 @@ def test_the_default_of_a_flag_is_the_default_of_its_setting(flag: ServerFlag) -
 
 def test_every_setting_has_a_flag_or_a_gate() -> None:
     settings = {field.name for field in dataclasses.fields(Config)} - {"is_enable_v2_given", "is_v2_deprecation_given"}
+    settings -= {flag.config_field for flag in FILE_ONLY.values()}
 
     assert settings == {flag.config_field for flag in setting_flags()} | {gate.field for gate in GATES.values()}
 

@@ -8,8 +8,6 @@ import pytest
 
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import ConfigError, StartError
-from etcdkit.embed.settings.flags import parse_arguments
-from etcdkit.embed.settings.precedence import config_of_flags
 from etcdkit.embed.settings.validate import check_config, check_start
 
 
@@ -40,18 +38,6 @@ def test_clients_by_grpc_and_by_http_have_addresses_of_their_own() -> None:
     url = "http://127.0.0.1:2379"
     with pytest.raises(StartError, match=f"on the same url {url}"):
         check_start(Config(listen_client_urls=(url,), listen_client_http_urls=(url,)))
-
-
-@pytest.mark.parametrize("stage", ["write-only", "write-only-skip-check", "write-only-drop-data", "gone"])
-def test_the_v2_api_cannot_be_both_asked_for_and_given_up(stage: str) -> None:
-    def check(*flags: str) -> None:
-        check_start(config_of_flags(parse_arguments(flags)))
-
-    check("--enable-v2", "--v2-deprecation=not-yet")
-    check(f"--v2-deprecation={stage}")
-    check(f"--v2-deprecation={stage}", "--enable-v2=false")
-    with pytest.raises(StartError, match=f"^--enable-v2 and --v2-deprecation={stage} are mutually exclusive$"):
-        check(f"--v2-deprecation={stage}", "--enable-v2")
 
 
 def test_an_error_about_a_jwt_key_names_the_file(tmp_path):
