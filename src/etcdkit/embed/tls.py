@@ -150,7 +150,9 @@ def _of_clients(config: Config, log: logging.Logger) -> TlsSettings:
         trusted_ca_file=config.trusted_ca_file,
         client_cert_auth=config.client_cert_auth,
         crl_file=config.client_crl_file,
+        allowed_cn=config.client_cert_allowed_cn,
         allowed_hostname=config.client_cert_allowed_hostname,
+        skip_client_san_verification=config.client_skip_client_san_verification,
     )
     return _or_self_signed(settings, config, "client", config.listen_client_urls, log) if config.auto_tls else settings
 

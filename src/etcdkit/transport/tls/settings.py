@@ -49,4 +49,4 @@ class TlsSettings:
 
 
 def _split(names: str | tuple[str, ...]) -> tuple[str, ...]:
-    return tuple(names.split(",") if isinstance(names, str) and names else names)
+    return tuple(map(str.strip, names.split(",")) if isinstance(names, str) and names else names)

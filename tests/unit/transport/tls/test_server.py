@@ -49,6 +49,7 @@ def side(authority: Authority, name: str, **made: object) -> TlsSettings:
         ({"allowed_cn": "a,b"}, {"common_name": "a"}, True),
         ({"allowed_cn": "a,b"}, {"common_name": "b"}, True),
         ({"allowed_cn": "a,b"}, {"common_name": "a,b"}, False),
+        ({"allowed_cn": "a, b"}, {"common_name": "b"}, True),
         ({"allowed_cn": "Acme, Inc."}, {"common_name": "Acme, Inc."}, True),
         ({"allowed_cn": ("a,b",)}, {"common_name": "a,b"}, True),
         ({"allowed_cn": ("a,b",)}, {"common_name": "a"}, False),
