@@ -1,4 +1,4 @@
-"""With v3 authentication on, the v2 API takes anonymous writes only if it is asked for or in use."""
+"""With v3 authentication on, the v2 API takes anonymous writes only if it is asked for or has been used."""
 
 from tests.compat.v2_http import ask_once
 from tests.ours import ours_binary
@@ -7,11 +7,9 @@ from tests.reference_cluster import start_reference_cluster
 WARNING = "v3 authentication does not protect the v2 API"
 
 
-def test_v2_writes_need_the_flag_or_existing_keys(tmp_path):
+def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
     with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=["--bcrypt-cost=4"]) as cluster:
         member = cluster.members[0]
-        assert ask_once(member, "PUT", "/v2/keys/a?value=1")[0] == 201
-        assert ask_once(member, "DELETE", "/v2/keys/a")[0] == 200
         for command in ("user add root:p", "user grant-role root root", "auth enable"):
             cluster.ctl(*command.split())
 
@@ -29,6 +27,8 @@ def test_v2_writes_need_the_flag_or_existing_keys(tmp_path):
         member.restart(flags=["--enable-v2=true"])
         assert ask_once(member, "PUT", "/v2/keys/_hidden?value=1")[0] == 201
         assert WARNING not in member.log_path.read_text()
+
+        assert ask_once(member, "DELETE", "/v2/keys/_hidden")[0] == 200
 
         member.restart(flags=[])
         assert ask_once(member, "PUT", "/v2/keys/b?value=1")[0] == 201

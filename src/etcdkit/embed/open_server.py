@@ -32,6 +32,7 @@ from etcdkit.server.bootstrap.recover import (
     prepare_backend,
     recover,
 )
+from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.core_wait import read_waited_seconds
 from etcdkit.server.environment import Environment
@@ -119,6 +120,7 @@ def open_files(
             check_v2_flags(config)
         if config.behavior.has_v2_api or config.may_drop_v2_content:
             check_v2_content(recovered, config.v2_deprecation, log)
+        settle_voters(recovered, backend, config.behavior)
         if config.force_new_cluster and not recovered.is_new:
             force(recovered)
         recovered.hard_state = commit_applied(recovered.hard_state, backend.consistent_index)

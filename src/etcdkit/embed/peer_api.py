@@ -16,9 +16,11 @@ from starlette.types import ASGIApp
 from etcdkit.api.ops.peer import build_peer_app
 from etcdkit.api.ops.peer_leases import lease_routes
 from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
+from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.embed.auto_join.survey import founder_routes
 from etcdkit.server.membership.leader_placement import RANK_PATH
+from etcdkit.server.membership.v2_agreement import V2_INDEX_PATH
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
 
@@ -41,6 +43,12 @@ def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
         await server.replay.wait_ended()
         return Response(str(server.cluster.leader_placement.told_rank), media_type="text/plain")
 
+    async def report_v2_index(request: Request) -> Response:
+        try:
+            return Response(str(await server.v2_keys.agreement.read_index()), media_type="text/plain")
+        except EtcdError as error:
+            return Response(error.text, 503, media_type="text/plain")
+
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
@@ -58,6 +66,7 @@ def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
             *member_routes(handlers, server.log),
             *founder_routes(founders),
             Route(RANK_PATH, tell_rank),
+            Route(V2_INDEX_PATH, report_v2_index),
         ],
     )
 

@@ -21,7 +21,6 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.urls import read_urls
 from etcdkit.embed.v2_guard import is_open_unasked, is_v2_served
 from etcdkit.server.server import Server
-from etcdkit.state.v2store.user_content import has_keys
 
 
 class V2Api(NamedTuple):
@@ -41,7 +40,7 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
         auth,
         server.log,
         are_names_users=config.client_cert_auth,
-        is_read_only=lambda: is_open_unasked(server, config) and not has_keys(v2store),
+        is_read_only=lambda: is_open_unasked(server, config) and not v2store.has_had_keys,
     )
     traffic.is_v2_protected = lambda: access.is_checked
     members = MembersHandler(

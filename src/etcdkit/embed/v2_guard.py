@@ -8,15 +8,15 @@ from __future__ import annotations
 from etcdkit.base.log import log_warn
 from etcdkit.embed.settings.config import V2_NOT_YET, Config
 from etcdkit.server.server import Server
-from etcdkit.state.v2store.user_content import AUTH_ENABLED, has_keys
+from etcdkit.state.v2store.user_content import AUTH_ENABLED
 
 
 def warn_of_open_v2(server: Server, config: Config) -> None:
     """Warn if the v2 API takes anonymous writes although v3 authentication is on. Call it after the replay."""
-    if is_v2_served(config) and is_open_unasked(server, config) and has_keys(server.state.v2store):
+    if is_v2_served(config) and is_open_unasked(server, config) and server.state.v2store.has_had_keys:
         log_warn(
             server.log,
-            "v3 authentication does not protect the v2 API, which has keys and takes anonymous writes; "
+            "v3 authentication does not protect the v2 API, which has been used and takes anonymous writes; "
             "turn on v2 authentication, or start the member with --enable-v2=false; --enable-v2=true ends this warning",
         )
 

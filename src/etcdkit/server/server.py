@@ -48,6 +48,7 @@ from etcdkit.server.membership.leader_view import LeaderAddress
 from etcdkit.server.membership.log_messages import log_change, log_local_member
 from etcdkit.server.membership.peers import Peers
 from etcdkit.server.membership.removals import Removals
+from etcdkit.server.membership.v2_agreement import V2Agreement
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.periodic import PeriodicTasks
@@ -267,6 +268,14 @@ class Server:
             wall_ns=environment.wall_ns,
             may_update_directories=lambda: len(self.membership.get_members()) == 1,
             newer=self.peers.newer,
+            agreement=V2Agreement(
+                self.membership,
+                self.state.v2store,
+                member_id=self.member_id,
+                fetch=environment.fetch,
+                wait_linearizable=self.service.wait_linearizable,
+                tasks=self.tasks,
+            ),
             log=self.log,
         )
         self.watches = WatchableStore(
@@ -455,6 +464,7 @@ class Server:
         applier = self.state.applier
         is_new = entry.index > applier.consistent_index
         result = applier.apply_conf_change(entry, self.raft.apply_conf_change)
+        self.membership.check_voters(result.conf_state)
         self._conf_state = result.conf_state
         log_change(self.log, result, cluster_id=self.cluster_id, member_id=self.member_id, is_new=is_new)
         if result.member is not None:

@@ -22,6 +22,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import Message
 from etcdkit.server.bootstrap.own_version import settle_version
 from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, prepare_backend
+from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.environment import Environment
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.settings import ServerSettings
@@ -94,6 +95,7 @@ class SimulatedProcess:
         recovered = self._recover()
         behave_as = context.behave_as.get(self.member_id, context.behave_as.get(0, AUTO))
         own = settle_version(_server_settings(settings, self.number, behave_as), recovered, self.backend)
+        settle_voters(recovered, self.backend, own.behavior)
         context.announced[self.member_id] = own.behavior.version
         environment = Environment(
             loop=as_any(self.loop),

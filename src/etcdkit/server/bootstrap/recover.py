@@ -3,7 +3,8 @@
     new cluster   WAL with one ConfChangeAddNode for each member, term 1 (see `new_cluster`)
     join          WAL with the ids from the existing cluster, and an empty log: the leader fills it (see `join_cluster`)
     restart       newest .snap that the WAL mentions -> v2 store, membership; then the WAL's entries after the snapshot
-                  from 3.6 on, the store can replace a missing .snap (see `snapshot_from_store`)
+                  from 3.6 on, the store can replace a missing .snap (see `snapshot_from_store`),
+                  or one whose members are out of date (see `voters`)
     import        a bbolt `db` of a Go member, and no store of ours: imported first, then like a restart
     forced        a restart, after which the member is the only one of its cluster (see `force_new_cluster`)
 

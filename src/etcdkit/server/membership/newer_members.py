@@ -4,8 +4,11 @@
     3.7     does not take those two either
 
 Each member names its version when a stream to it is opened. That version counts until the next stream, also while the
-member is down. A member that has not answered since this one started counts as old: it must not block the v2 API.
-Only during a downgrade from 3.6 it counts as new, because all members were.
+member is down.
+
+If a member has not answered since this one started, the state decides. The member counts as new if it last
+published itself as 3.6 does, and after a downgrade from 3.6, until the first v2 key is written: a leader of 3.5 ends
+the downgrade while members of 3.6 still run. Otherwise it counts as old: it must not block the v2 API.
 """
 
 from __future__ import annotations
@@ -67,10 +70,12 @@ class NewerMembers:
         """Raise V2Unsupported if a request of a v2 client, or a SYNC, would stop a member."""
         if (member := self.find(WITHOUT_V2_KEYS)) is not None:
             raise _refusal(member, f"runs etcd {self._version_of(member.id)}; use the v3 API")
-        if self._membership.downgrade_target != LAST_WITH_V2_KEYS.full:
-            return
         for member in self._membership.get_members():
-            if member.id != self._member_id and not self._version_of(member.id):
+            if (
+                member.id != self._member_id
+                and not self._version_of(member.id)
+                and self._membership.may_be_newer(member.id)
+            ):
                 advice = f"start it as {LAST_WITH_V2_KEYS}, or remove it"
                 raise _refusal(member, f"may still run etcd {WITHOUT_V2_KEYS}; {advice}")
 

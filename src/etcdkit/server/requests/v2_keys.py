@@ -5,7 +5,8 @@
     events      ->  clients that wait are woken after the turn that applied the events; then these are durable
     SYNC        ->  proposed by the leader every 500 ms if any key can expire: all members remove the expired keys
 
-Nothing is proposed while a member of etcd 3.6 or later is known: see membership.newer_members.
+Nothing is proposed while a member of etcd 3.6 or later is known: see membership.newer_members. After a downgrade, the
+members must agree about the v2 index first: see membership.v2_agreement.
 
 The space quota does not cover the v2 store, which is in memory, and completely in every `.snap`. So it has its own
 limit: above it, each member refuses writes of its own clients.
@@ -26,6 +27,7 @@ from etcdkit.base.isolation import report_failure
 from etcdkit.base.log import log_warn
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
+from etcdkit.server.membership.v2_agreement import V2Agreement
 from etcdkit.server.requests.responses import settle
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
@@ -54,6 +56,7 @@ class V2Keys:
         wall_ns: Callable[[], int],
         may_update_directories: Callable[[], bool],
         newer: NewerMembers,
+        agreement: V2Agreement,
         log: logging.Logger,
         tree_bytes_max: int = TREE_BYTES_MAX,
     ) -> None:
@@ -64,6 +67,7 @@ class V2Keys:
         self.wall_ns = wall_ns
         self.may_update_directories = may_update_directories
         self._newer = newer
+        self.agreement = agreement
         self._log = log
         self._is_expiry_stopped = False
         self._tree_bytes_max = tree_bytes_max
@@ -115,6 +119,11 @@ class V2Keys:
             self._newer.check_v2()
         except V2Unsupported as error:
             on_result(error)
+            return
+        if self.agreement.is_needed:
+            self.agreement.compare(
+                lambda error: on_result(error) if error else self._propose_if_safe(request, on_result, 0)
+            )
         else:
             self._service.propose_v2(request, on_result)
 

@@ -1,7 +1,8 @@
 """Snapshots of one member: it creates its own, sends the state to followers, and installs that of a leader.
 
 An upgrade or a downgrade of the cluster is followed by a snapshot: after a downgrade, Go's etcd stops if it replays the
-higher version. After the upgrade from 3.5 the log in memory is cut, too: Go's etcd stops if it is sent a v2 request.
+higher version. The log in memory is cut, too: a new member stops if it is sent that version, and Go's 3.6 if it is sent
+a v2 request.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class Snapshots:
             environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
         )
         self._creator.is_wanted = recovered.is_snapshot_unsaved
-        self._cut_index = 0  # the log up to here may have v2 requests, and is removed after the snapshot
+        self._cut_index = 0  # the log up to here is of another cluster version, and is removed after the snapshot
         self._installer = SnapshotInstaller(
             backend=backend,
             snapshotter=recovered.snapshotter,
@@ -100,11 +101,10 @@ class Snapshots:
         if self._replay.is_running:
             return
         membership = self._state.membership
-        if membership.left_behind is not None:
+        if membership.has_changed_version:
             self._creator.is_wanted = True
-            if membership.left_behind.has_v2_api:
-                self._cut_index = applied_index
-            membership.left_behind = None
+            self._cut_index = applied_index
+            membership.has_changed_version = False
         self._creator.consider(applied_index, self._state.applier.term, conf_state)
         self._creator.poll()
         self._log_compactor.poll(applied_index, conf_state)

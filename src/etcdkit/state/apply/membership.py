@@ -79,5 +79,6 @@ def apply_request(membership: ClusterMembership, kind: int, request: Any, *, mir
         client_urls = [url.decode(errors="surrogateescape") for url in attributes.client_urls]
         name = attributes.name.decode(errors="surrogateescape")
         membership.update_attributes(request.member_ID, name, client_urls, mirror=mirror)
+        membership.record_start(request.member_ID, is_newer=True)
     else:
         membership.set_downgrade(request.ver.decode() if request.enabled else "", mirror=mirror)

@@ -40,4 +40,5 @@ class StateMachine:
         self.alarms.recover(backend)
         self.v2store.recovery(snapshot.data)
         self.membership.restore()
+        self.membership.check_voters(snapshot.conf_state)
         self.applier.restored(snapshot)

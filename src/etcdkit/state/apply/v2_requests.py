@@ -44,6 +44,7 @@ def apply_request(v2store: V2Store, membership: ClusterMembership, request: Requ
         member_id = int(path.split("/")[3], 16)
         name, client_urls = attributes.get("name", ""), attributes.get("clientURLs") or ()
         membership.update_attributes(member_id, name, client_urls, mirror=mirror)
+        membership.record_start(member_id, is_newer=False)
     elif request.method == "PUT" and path == "/0/version":
         membership.set_version(value, mirror=mirror)
     else:

@@ -10,6 +10,7 @@ the v2 store and the memory change.
 Rules
   * a removed id never returns.
   * two members never share a peer URL.
+  * raft's voters and learners are those of this list (`check_voters`).
   * new peer URLs never turn a learner into a voter (up to 3.5.30 they did: etcd pull request 21736).
 
 Upstream: server/etcdserver/api/membership.
@@ -18,15 +19,16 @@ Upstream: server/etcdserver/api/membership.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import MemberExist, MemberNotFound, MemberNotLearner, PeerURLExist, TooManyLearners
 from etcdkit.base.ids import format_id
-from etcdkit.base.invariant import InvariantError
+from etcdkit.base.invariant import InvariantError, LogRefused
 from etcdkit.base.version import CLUSTER_VERSION_UNKNOWN
 from etcdkit.pb import raft_pb2
+from etcdkit.pb.raft_values import ConfState
 from etcdkit.state.members.member import Member, is_promotion
 from etcdkit.state.members.stored_versions import (
     read_cluster_version,
@@ -65,8 +67,7 @@ class ClusterMembership:
         self.cluster_id = cluster_id
         self.version = ""  # "" until the cluster decided one, then like "3.5.0"
         self.behavior = behavior  # of this member
-        # The cluster's behavior before an upgrade or a downgrade; the server takes it, and makes a snapshot.
-        self.left_behind: Behavior | None = None
+        self.has_changed_version = False  # by an upgrade or a downgrade; the server resets it, and makes a snapshot
         self.downgrade_target = ""  # like "3.4.0" while a downgrade to it is allowed
         self.on_version = on_version or _ignore_version
         self.on_downgrade = on_downgrade or _ignore_downgrade
@@ -95,6 +96,19 @@ class ClusterMembership:
     def storage_version(self) -> str:
         return read_storage_version(self._backend) or V3_5.cluster_version
 
+    @property
+    def is_just_downgraded(self) -> bool:
+        """Whether the cluster may have come down from 3.6, and no v2 key has been written since.
+
+        The record of a downgrade stays after its end, but then without the target.
+        """
+        return not self._v2store.has_had_keys and self._backend.get(buckets.CLUSTER, records.DOWNGRADE) is not None
+
+    def may_be_newer(self, member_id: int) -> bool:
+        """Return whether the log leaves it open that a member runs etcd 3.6 or later."""
+        is_downgrading = self.downgrade_target == V3_5.cluster_version
+        return is_downgrading or self.is_just_downgraded or member_id in self._v2store.newer_ids
+
     def describe_versions(self, *, is_replaying: bool) -> dict[str, str]:
         """Return the content of /version. During a replay, the cluster version may be one of the past."""
         cluster = "" if is_replaying else self.version
@@ -102,6 +116,20 @@ class ClusterMembership:
         return versions | {"storage": self.storage_version} if self.behavior.has_storage_version else versions
 
     # -- validation
+
+    def has_voters_of(self, conf_state: ConfState) -> bool:
+        """Return whether raft's configuration has exactly these voters and learners."""
+        own = conf_state_of(self.get_members())
+        return (own.voters, own.learners) == (sorted(conf_state.voters), sorted(conf_state.learners))
+
+    def check_voters(self, conf_state: ConfState) -> None:
+        """Raise LogRefused unless raft has these voters and learners: with others, a minority could commit."""
+        if not self.has_voters_of(conf_state):
+            raise LogRefused(
+                f"raft has {_describe(conf_state)}, but the member list has "
+                f"{_describe(conf_state_of(self.get_members()))}. "
+                "If the other members run, remove this one from the cluster, and add it again without its data"
+            )
 
     def check_change(self, change: raft_pb2.ConfChange) -> None:
         """Raise the EtcdError with which all members refuse `change` at this index of the log.
@@ -190,8 +218,17 @@ class ClusterMembership:
         if mirror:
             self._complete_records()
 
+    def record_start(self, member_id: int, *, is_newer: bool) -> None:
+        """Record whether a member has published itself as etcd 3.6 and later do. Only a cluster of 3.5 needs that."""
+        if behavior_of(self.version).has_v2_api:
+            others = self._v2store.newer_ids - {member_id}
+            self._v2store.newer_ids = others | {member_id} if is_newer else others
+
     def _complete_records(self) -> None:
-        """Store the attributes that an earlier release, or etcd 3.5.1, has kept only in the v2 store."""
+        """Store what an earlier release, or an older etcd, has changed only in the v2 store: 3.6 reads the bucket."""
+        for name, _ in self._backend.scan(buckets.MEMBERS, b"", None):
+            if int(name, 16) not in self._members:
+                self._backend.delete(buckets.MEMBERS, name)
         for member in self.get_members():
             stored = self._backend.get(buckets.MEMBERS, format_id(member.id).encode()) or b""
             if member.client_urls and b'"clientURLs"' not in stored:
@@ -209,12 +246,16 @@ class ClusterMembership:
             self._backend.put(buckets.CLUSTER, records.CLUSTER_VERSION, version.encode())
             self._write_storage_version()
         self._v2store.set(VERSION_PATH, version)
+        if behavior_of(version).has_v2_api and not behavior_of(previous).has_v2_api:
+            # Members of etcd 3.6 begin the v2 API with this store, and its index must be the same on all members.
+            self._v2store.recovery(make_v2store(self.get_members(), self.get_removed_ids(), version).dump())
         if previous and behavior_of(previous) != behavior_of(version):
-            self.left_behind = self.left_behind or behavior_of(previous)
+            self.has_changed_version = True
         if not behavior_of(version).has_v2_api:
             # A leader proposes this version over such content only if the operator has given it up. Etcd drops it, too,
             # and would stop at a snapshot of ours that has it.
             remove_user_content(self._v2store)
+            self._v2store.newer_ids = frozenset()
         if version == self.downgrade_target and self.behavior.lowers_version_first:
             self.on_downgrade(version)
 
@@ -264,7 +305,7 @@ class ClusterMembership:
 
     def restore(self) -> None:
         """Take the state of a leader's snapshot. Raise StorageError if this member is too old for it."""
-        self.left_behind = None
+        self.has_changed_version = False
         self.recover()
         self._check_local_version()
         self.adopt_store()
@@ -275,6 +316,36 @@ class ClusterMembership:
             raise InvariantError(f"the v2 store has {path} without raftAttributes")
         record = json.loads(raft_attributes) | json.loads(self._v2store.find_value(f"{path}/attributes") or "{}")
         return Member.from_json(json.dumps(record | {"id": int(path.rsplit("/", 1)[1], 16)}))
+
+
+def conf_state_of(members: Sequence[Member]) -> ConfState:
+    """Return raft's configuration for these members."""
+    return ConfState(
+        voters=[member.id for member in members if not member.is_learner],
+        learners=[member.id for member in members if member.is_learner],
+    )
+
+
+def make_v2store(members: Iterable[Member], removed_ids: Iterable[int], version: str) -> V2Store:
+    """Return the v2 store that etcd 3.6 makes anew for each `.snap`, with the same index.
+
+    Upstream: RaftCluster.Store.
+    """
+    store = V2Store()
+    for member in members:
+        store.create(f"{MEMBERS_PREFIX}/{format_id(member.id)}/raftAttributes", member.raft_attributes_json())
+        if member.client_urls:
+            store.set(f"{MEMBERS_PREFIX}/{format_id(member.id)}/attributes", member.attributes_json())
+    for member_id in removed_ids:
+        store.create(f"{REMOVED_PREFIX}/{format_id(member_id)}", "")
+    if version:
+        store.set(VERSION_PATH, version)
+    return store
+
+
+def _describe(conf_state: ConfState) -> str:
+    voters, learners = (" ".join(map(format_id, sorted(ids))) for ids in (conf_state.voters, conf_state.learners))
+    return f"voters [{voters}] and learners [{learners}]"
 
 
 def _ignore_version(previous: str, version: str) -> None:

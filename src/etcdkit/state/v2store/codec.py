@@ -3,6 +3,7 @@
     {"Root": node, "WatcherHub": {"EventHistory": ...}, "CurrentIndex": n, "Stats": {...}, "CurrentVersion": 2}
 
 Every `.snap` up to etcd 3.6 contains this JSON. Go members do not compare it, but stop if they cannot decode it.
+They ignore two further fields, which are written only if they are needed: "HadKeys" and "NewerMembers" (see `V2Store`).
 
 Upstream: store.Save and store.Recovery, and Go's encoding/json.
 """
@@ -42,6 +43,8 @@ class StoreState(NamedTuple):
     history: EventHistory
     current_index: int
     stats: StoreStats
+    has_forgotten_keys: bool  # there were keys, and the history does not show it
+    newer_ids: frozenset[int]
 
 
 def decode_state(data: bytes) -> StoreState:
@@ -64,11 +67,12 @@ def _decode_state(data: bytes) -> StoreState:
         known = fields["Stats"]
         stats = StoreStats(**{field: int(known.get(name, 0)) for field, name in STATS_JSON_NAMES.items()})
         current_index = int(fields["CurrentIndex"])
+        newer_ids = frozenset(map(int, fields.get("NewerMembers", ())))
         if not root.is_dir():
             raise ValueError("the root is a file")
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise StorageError(f"v2 store: the snapshot holds none: {error!r}") from error
-    return StoreState(root, history, current_index, stats)
+    return StoreState(root, history, current_index, stats, bool(fields.get("HadKeys")), newer_ids)
 
 
 def encode_stats(stats: StoreStats) -> str:

@@ -87,6 +87,10 @@ class Moment:
         yield ',"WatcherHub":{"EventHistory":'
         yield from _encode_history(state.history)
         yield f'}},"CurrentIndex":{state.current_index},"Stats":{encode_stats(state.stats)},'
+        if state.has_forgotten_keys:
+            yield '"HadKeys":true,'
+        if state.newer_ids:
+            yield f'"NewerMembers":{sorted(state.newer_ids)},'
         yield f'"CurrentVersion":{CURRENT_VERSION}}}'
 
     def _encode_tree(self, root: Node) -> Iterator[str]:

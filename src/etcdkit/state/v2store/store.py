@@ -59,6 +59,7 @@ from etcdkit.state.v2store.watchers import V2Watcher, WatcherHub, find_event
 
 CLUSTER_NAMESPACE: Final = "/0"
 KEYS_NAMESPACE: Final = "/1"
+_KEYS_PREFIX: Final = "/1/"
 # Few, because a path may have 64 KiB, the limit of a request's head.
 PATHS_REMEMBERED_MAX: Final = 256
 
@@ -76,6 +77,8 @@ class V2Store:
         self.recursive_gets = 0  # included in stats.gets_success
         self.history = EventHistory()
         self.watchers = WatcherHub()
+        self.has_had_keys = False  # a v2 client has written a key since the cluster last had no v2 API
+        self.newer_ids: frozenset[int] = frozenset()  # members that last started as 3.6 or later, in a cluster of 3.5
         self.size_bytes = 0  # of all nodes except the namespaces; see Node.size
         self.root = Node("/", 0, children={})
         assert self.root.children is not None
@@ -290,7 +293,12 @@ class V2Store:
 
     def begin_save(self) -> Moment:
         """Return a Moment that encodes the current state in steps."""
-        moment = Moment(StoreState(self.root, self.history.copy(), self.current_index, replace(self.stats)))
+        history, stats, is_forgotten = (
+            self.history.copy(),
+            replace(self.stats),
+            self.has_had_keys and not self._shows_keys(),
+        )
+        moment = Moment(StoreState(self.root, history, self.current_index, stats, is_forgotten, self.newer_ids))
         self._moments.append(weakref.ref(moment, self._moments.remove))
         return moment
 
@@ -301,6 +309,8 @@ class V2Store:
         self.history = state.history
         self.current_index = state.current_index
         self.stats = state.stats
+        self.has_had_keys = state.has_forgotten_keys or self._shows_keys()
+        self.newer_ids = state.newer_ids
         self.watchers.end_all()
         self._expiring = []
         self.size_bytes = 0
@@ -315,6 +325,13 @@ class V2Store:
             assert node.created_index <= node.modified_index <= self.current_index, node
         assert self.history.last_index <= self.current_index
         assert self.size_bytes == sum(node.size() for node in self.root.walk() if node.path not in self._read_only)
+
+    def _shows_keys(self) -> bool:
+        """Return whether the tree or the history has a key of a v2 client."""
+        keys = self._find_or_none(KEYS_NAMESPACE)
+        if keys is not None and keys.children:
+            return True
+        return any(event is not None and event.node.key.startswith(_KEYS_PREFIX) for event in self.history.places)
 
     def _find(self, path: str) -> Node:
         """Return the node at a clean path. Raise V2Error with the first part that is missing or not a directory."""
@@ -444,6 +461,7 @@ class V2Store:
     def _notify(self, event: V2Event, is_refresh: bool = False, removed: Sequence[Node] = ()) -> V2Event:
         event.is_refresh = is_refresh
         self.history.add(event)
+        self.has_had_keys = self.has_had_keys or event.node.key.startswith(_KEYS_PREFIX)
         if not is_refresh:
             self.watchers.notify(event, (node.path for node in removed))
         return event

@@ -5,8 +5,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from etcdkit.pb.membership_pb2 import ClusterMemberAttrSetRequest, DowngradeInfoSetRequest
 from etcdkit.server.membership.newer_members import V2Unsupported
-from etcdkit.server.membership.publisher import MembershipPublisher
+from etcdkit.server.membership.publisher import MembershipPublisher, attributes_path
 from etcdkit.state.members import Member
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import RequestV2
@@ -62,6 +63,35 @@ def test_during_a_downgrade_from_3_6_a_silent_member_refuses(tmp_path):
             versions[OTHER.id] = ""
             member.membership.set_downgrade("3.4.0", mirror=False)
             await put(member)
+
+    run(scenario())
+
+
+def test_a_silent_member_refuses_after_the_downgrade_has_ended_and_a_restart(tmp_path):
+    async def scenario():
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            for request in (DowngradeInfoSetRequest(enabled=True, ver=b"3.5.0"), DowngradeInfoSetRequest()):
+                await member.service.call(kinds.DOWNGRADE_INFO_SET, request)
+        async with beside_another(tmp_path) as (member, _):
+            assert not member.membership.downgrade_target
+            with pytest.raises(V2Unsupported, match="may still run"):
+                await put(member)
+
+    run(scenario())
+
+
+def test_a_silent_member_refuses_if_it_last_published_itself_as_3_6(tmp_path):
+    async def scenario():
+        async with beside_another(tmp_path) as (member, _):
+            await member.service.call(kinds.CLUSTER_MEMBER_ATTR_SET, ClusterMemberAttrSetRequest(member_ID=OTHER.id))
+            member.state.v2store.recovery(member.state.v2store.dump())  # as a restart from a snapshot does
+            with pytest.raises(V2Unsupported, match="may still run"):
+                await put(member)
+
+            await member.service.propose_v2_put(attributes_path(OTHER.id), OTHER.attributes_json())
+            await put(member)
+            assert member.state.v2store.find_value("/1/a") == "v"
 
     run(scenario())
 

@@ -84,6 +84,7 @@ def test_at_its_size_limit_the_tree_accepts_only_deletes(tmp_path: Path) -> None
                 wall_ns=lambda: 1,
                 may_update_directories=lambda: True,
                 newer=member.peers.newer,
+                agreement=member.v2_keys.agreement,
                 log=member.log,
                 tree_bytes_max=member.recovered.v2store.size_bytes + 1000,
             )

@@ -278,3 +278,13 @@ def test_a_member_of_whom_the_v2_store_knows_no_peers_is_refused(books: Books) -
 
     with pytest.raises(InvariantError, match="/0/members/a1 without raftAttributes"):
         books.reread()
+
+
+def test_a_record_that_only_the_bucket_has_is_removed(books: Books) -> None:
+    """An older etcd could leave it there, and 3.6 would take it for a voter."""
+    books.membership.add_member(ONE, mirror=True)
+    books.backend.put(buckets.MEMBERS, b"b2", TWO.to_json().encode())
+
+    books.membership.update_attributes(ONE.id, "one", ["http://a:2"], mirror=True)
+
+    assert list(books.bucket(buckets.MEMBERS)) == [b"a1"]
