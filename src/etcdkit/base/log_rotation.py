@@ -16,8 +16,10 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -99,7 +101,10 @@ class RotatingFile:
     def _reopen(self) -> None:
         # The old descriptor is closed last: if the opening fails, its number must not go to another file, which the
         # next line would then be written to.
+        is_new = not self._path.exists()
         old, self._descriptor = self._descriptor, self._open()
+        if is_new:
+            _copy_access(old, self._descriptor)
         os.close(old)
         self._size = os.fstat(self._descriptor).st_size
 
@@ -143,6 +148,15 @@ class RotatingFile:
                 _compress(backup)
 
 
+def _copy_access(old: int, new: int) -> None:
+    """Give a new file the group and the mode of the one that it follows, as far as the process may."""
+    found = os.fstat(old)
+    # The group first: if it cannot be set, another group must not get its rights.
+    with suppress(OSError):
+        os.fchown(new, -1, found.st_gid)
+        os.fchmod(new, stat.S_IMODE(found.st_mode))
+
+
 def _compress(path: Path) -> None:
     """Replace a file by its compressed form; a crash in between leaves the uncompressed one."""
     import gzip
@@ -150,6 +164,7 @@ def _compress(path: Path) -> None:
 
     partial = path.with_name(path.name + ".gz.tmp")
     with open(path, "rb") as source, gzip.open(partial, "wb") as target:
+        _copy_access(source.fileno(), target.fileno())
         shutil.copyfileobj(source, target)
     os.replace(partial, path.with_name(path.name + ".gz"))
     path.unlink()

@@ -121,9 +121,17 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     authenticator = Authenticator(permissions.auth, server.log, common_name)
     permission = StreamPermission(authenticator, permissions)
     traffic = TrafficInterceptor(build_traffic(server, config), permissions.auth, authenticator)
+    dispatcher.on_large_answer = traffic.count_large_answer
     observed = ObservedPermission(traffic, permission)
     paused = PausedStreams(scheduler)
-    watch = WatchApi(server.watches, paused, loop=scheduler, has_leader=has_leader, permission=observed)
+    watch = WatchApi(
+        server.watches,
+        paused,
+        loop=scheduler,
+        has_leader=has_leader,
+        permission=observed,
+        count_events=traffic.count_events,
+    )
     keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=observed)
     ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
     methods: Methods = {}
@@ -134,9 +142,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         **_auth_handlers(auth),
         **_queue_handlers(LockApi(local, tasks), ElectionApi(local, tasks)),
     }
-    assert handlers.keys() == RPC_BY_NAME.keys(), "each method needs a handler and a row in the table"
-    for name, spec in RPC_BY_NAME.items():
-        methods[spec.path] = UnaryMethod(handlers[name]) if spec.form == UNARY else StreamMethod(handlers[name])
+    methods.update(_bind(handlers))
     return GrpcApi(
         methods=methods,
         dispatcher=dispatcher,
@@ -144,9 +150,23 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         keep_alive=keep_alive,
         interceptors=_add_interceptors(server, methods, authenticator, traffic),
         local=local,
-        gateway=LocalMethods(methods, are_counted=True),
+        gateway=_make_gateway(methods, traffic),
         traffic=traffic.traffic,
     )
+
+
+def _bind(handlers: Handlers) -> Methods:
+    assert handlers.keys() == RPC_BY_NAME.keys(), "each method needs a handler and a row in the table"
+    return {
+        spec.path: UnaryMethod(handlers[name]) if spec.form == UNARY else StreamMethod(handlers[name])
+        for name, spec in RPC_BY_NAME.items()
+    }
+
+
+def _make_gateway(methods: Methods, traffic: TrafficInterceptor) -> LocalMethods:
+    gateway = LocalMethods(methods, are_counted=True)
+    gateway.note_refusal = traffic.note_refusal
+    return gateway
 
 
 def _add_interceptors(

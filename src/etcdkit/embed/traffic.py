@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdkit.api.traffic.audit import AuditLog
 from etcdkit.api.traffic.audit_file import AuditFile
-from etcdkit.api.traffic.limits import ClientLimits
+from etcdkit.api.traffic.limits import ClientLimits, Exemptions
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.base.log_rotation import LogRotation
 from etcdkit.embed.settings.config import Config
@@ -17,6 +17,10 @@ from etcdkit.server.server import Server
 
 def build_traffic(server: Server, config: Config) -> Traffic:
     loop, limits, audit = server.environment.loop, None, None
+    try:
+        Exemptions(config.client_limit_exempt)
+    except ValueError as error:
+        raise StartError(f"invalid --client-limit-exempt: {error}; a network is written as 10.0.0.0/8") from None
     if config.client_limit_requests or config.client_limit_bytes:
         limits = ClientLimits(
             loop,
@@ -32,6 +36,7 @@ def build_traffic(server: Server, config: Config) -> Traffic:
         audit = AuditLog(
             AuditFile(Path(config.audit_log), rotation, server.log), loop, has_reads=config.audit_log_reads
         )
+        server.state.lessor.on_revoke = audit.note_lease_end
     return Traffic(loop.time, limits, audit)
 
 

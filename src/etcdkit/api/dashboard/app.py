@@ -19,7 +19,7 @@ from etcdkit.api.dashboard.files import read_file
 from etcdkit.api.dashboard.guard import Guard
 from etcdkit.api.dashboard.operations import CHANGES, READS, STREAMS
 from etcdkit.api.gateway.status import http_status
-from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
+from etcdkit.base.errors import PERMISSION_DENIED, EtcdError, RequestTooManyRequests
 
 PREFIX: Final = "/dashboard/"
 API_PREFIX: Final = "/dashboard/api/"
@@ -106,7 +106,8 @@ class Dashboard:
                 return _text(404, "404 page not found")
             return _json(200, await operation(calls, fields))
         except EtcdError as error:
-            return _json(401 if asks_for_login(error) else http_status(error.code), _describe(error))
+            status = 429 if error.text == RequestTooManyRequests.text else http_status(error.code)
+            return _json(401 if asks_for_login(error) else status, _describe(error))
 
 
 def _describe(error: EtcdError) -> dict[str, Any]:

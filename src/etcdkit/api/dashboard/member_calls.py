@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from functools import partial
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -20,6 +21,7 @@ from google.protobuf.message import Message
 from etcdkit.api.v3.local import LocalMethods, WebOrigin
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
+from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls.connection import TlsRefused
@@ -27,6 +29,8 @@ from etcdkit.transport.tls.connection import TlsRefused
 MakeContext = Callable[[], ssl.SSLContext]
 
 CONNECT_SECONDS_MAX: Final = 2.0
+# How long a call waits if the user is above the limits for one client.
+LIMITED_SECONDS_MAX: Final = 10.0
 NO_TOKEN: Final = b"none"
 
 
@@ -109,7 +113,9 @@ class MemberCalls(WebOrigin):
         return self._token or None if name == b"token" else None
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
-        body = request.SerializeToString()
+        return await wait_admitted(partial(self._send, target, request.SerializeToString(), at), LIMITED_SECONDS_MAX)
+
+    async def _send(self, target: Method[Answer], body: bytes, at: rpc.Member | None) -> Answer:
         if at is None or at.ID == self._member_id:
             return target.answer.FromString(await self._methods.unary(target.path, body, self))
         channel = await self._peers.connect(at)

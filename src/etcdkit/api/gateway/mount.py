@@ -9,8 +9,11 @@ from starlette.routing import BaseRoute, Match
 from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.app import JsonGateway
-from etcdkit.api.ops.middleware import BETA_PREFIX, PREFIX, is_gateway_path, redirect
+from etcdkit.api.gateway.origin import HttpOrigin
+from etcdkit.api.gateway.paths import find_rpc
+from etcdkit.api.ops.middleware import BETA_PREFIX, COMMON_NAME, IGNORED_NAME_TEXT, PREFIX, is_gateway_path, redirect
 from etcdkit.api.ops.responses import not_found
+from etcdkit.api.traffic.visit import DENIED
 from etcdkit.api.v3.local import LocalMethods
 
 SOCKET_PREFIXES: Final = (PREFIX.encode(), BETA_PREFIX.encode())
@@ -19,6 +22,14 @@ SOCKET_PREFIXES: Final = (PREFIX.encode(), BETA_PREFIX.encode())
 def gateway_routes(methods: LocalMethods, *, message_bytes_max: int, is_v2: bool = False) -> Sequence[BaseRoute]:
     """Return the routes for a Starlette application."""
     return [GatewayRoute(JsonGateway(methods, message_bytes_max=message_bytes_max, is_v2=is_v2))]
+
+
+def note_ignored_name(methods: LocalMethods, scope: Scope) -> None:
+    """The middleware has refused a client because of its common name: give the request its audit line."""
+    rpc, client = find_rpc(scope["path"]), scope.get("client")
+    if rpc is not None:
+        origin = HttpOrigin((), f"{client[0]}:{client[1]}" if client else "", scope["state"][COMMON_NAME])
+        methods.note_refusal(rpc.path, origin, DENIED, IGNORED_NAME_TEXT)
 
 
 class GatewayRoute(BaseRoute):

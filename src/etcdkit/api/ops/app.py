@@ -16,7 +16,7 @@ from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import BaseRoute, Route
-from starlette.types import ASGIApp
+from starlette.types import ASGIApp, Scope
 
 from etcdkit.api.ops.debug_vars import debug_vars_body
 from etcdkit.api.ops.health import HealthEndpoint
@@ -37,10 +37,13 @@ def build_ops_app(
     origins: Sequence[str] = ("*",),
     hosts: Sequence[str] = ("*",),
     names_count: Callable[[], bool] = lambda: False,
+    on_ignored_name: Callable[[Scope], None] = lambda scope: None,
     more_routes: Sequence[BaseRoute] = (),
 ) -> HttpMiddleware:
     routes = [*ops_routes(source, log), *more_routes]
-    return HttpMiddleware(application(routes), origins=origins, hosts=hosts, names_count=names_count)
+    return HttpMiddleware(
+        application(routes), origins=origins, hosts=hosts, names_count=names_count, on_ignored_name=on_ignored_name
+    )
 
 
 def build_metrics_app(source: OpsSource, log: logging.Logger) -> ASGIApp:

@@ -55,6 +55,7 @@ class HttpMiddleware:
         origins: Sequence[str] = ("*",),
         hosts: Sequence[str] = ("*",),
         names_count: Callable[[], bool] = _no_names_count,
+        on_ignored_name: Callable[[Scope], None] = lambda scope: None,
     ) -> None:
         """`names_count` returns whether common names in client certificates are users at present."""
         self._inner = inner
@@ -62,6 +63,7 @@ class HttpMiddleware:
         self._hosts = frozenset(hosts)
         self._is_any_host = "*" in self._hosts or not self._hosts.difference(("",))
         self._names_count = names_count
+        self._on_ignored_name = on_ignored_name
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         headers = Headers(scope=scope)
@@ -70,6 +72,7 @@ class HttpMiddleware:
             await error_response(REBINDING_TEXT % json.dumps(host_name(host)), 421)(scope, receive, send)
             return
         if self._is_name_ignored(scope):
+            self._on_ignored_name(scope)
             await error_response(IGNORED_NAME_TEXT, 400)(scope, receive, send)
             return
         if scope["type"] != "http":

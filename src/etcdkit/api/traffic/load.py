@@ -4,7 +4,7 @@ Time is cut into slots, and each slot has one table of clients and one of prefix
 keeps its largest rows, so memory is bounded under any load. What it drops is still in the slot's total.
 
 The first requests of each second are all counted. Of the later ones fewer and fewer are picked, at random, and each
-counts for those that are skipped.
+counts for those that are skipped. Large requests, answers and batches of events are all counted: they are too rare.
 """
 
 from __future__ import annotations
@@ -27,6 +27,8 @@ PREFIX_BYTES_MAX: Final = 128
 # After so many samples in one second, they become rarer by the factor: 100,000 requests give about 400 samples.
 SAMPLES_PER_STEP: Final = 100
 STEP_FACTOR: Final = 8
+# From this size on, counting costs little beside sending.
+LARGE_BYTES: Final = 32 * 1024
 # The first table is that of the clients; the others have the number of their depth.
 CLIENTS: Final = 0
 

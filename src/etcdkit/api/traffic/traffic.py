@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from etcdkit.api.traffic.audit import AuditLog
 from etcdkit.api.traffic.limits import ClientLimits
-from etcdkit.api.traffic.load import RecentLoad, RequestSampler
+from etcdkit.api.traffic.load import LARGE_BYTES, RecentLoad, RequestSampler
 from etcdkit.api.traffic.visit import LoadRow, Visit
 
 
@@ -25,6 +25,7 @@ class Traffic:
         self, clock: Callable[[], float], limits: ClientLimits | None = None, audit: AuditLog | None = None
     ) -> None:
         self.sampler = RequestSampler()
+        self.event_sampler = RequestSampler()
         self.load = RecentLoad(clock)
         self.limits = limits
         self.audit = audit
@@ -45,23 +46,32 @@ class Traffic:
 
     def take_back(self, visit: Visit, size: int) -> None:
         """Undo `maybe_admit` and `count`."""
+        self._uncount(visit)
+        if self.limits is not None:
+            self.limits.refund(visit, size)
+
+    def _uncount(self, visit: Visit) -> None:
         if visit.rows is not None and visit.counted is not None:
             for row in visit.rows:
                 row.add(visit.counted, -visit.weight)
-        if visit.allowance is not None and self.limits is not None:
-            self.limits.refund(visit.allowance, size)
 
     def count_answer(self, visit: Visit, size: int) -> None:
+        """If it is large, its request counts exactly once, whether it was picked as a sample or not."""
+        if size >= LARGE_BYTES and visit.weight != 1:
+            self._uncount(visit)
+            visit.weight = 1
+            visit.count()
         if visit.rows is not None:
             for row in visit.rows:
                 row.bytes_sent += size * visit.weight
-        if visit.allowance is not None and self.limits is not None:
-            self.limits.charge(visit.allowance, size)
+        if self.limits is not None:
+            self.limits.charge(visit, size)
 
     def tick(self, now: float) -> None:
         """Call it a few times a second."""
         if int(now) != self._second:
             self._second = int(now)
             self.sampler.reset()
+            self.event_sampler.reset()
         if self.audit is not None:
             self.audit.file.report_drops(now)

@@ -31,11 +31,12 @@ class LoadRow:
 
 
 class Allowance:
-    """The times until which a client has used up its requests and its bytes."""
+    """The times until which a client has used up its requests, its bytes, and the bytes of its small requests."""
 
     def __init__(self) -> None:
         self.requests_until = 0.0
         self.bytes_until = 0.0
+        self.small_bytes_until = 0.0
 
 
 class Visit:
@@ -48,9 +49,13 @@ class Visit:
         self.peer = ""  # with the port
         self.username = b""  # Invariant: proven by a token, a password or a certificate, never only claimed.
         self.certificate = b""  # the common name
+        self.is_small = False  # a short request that names single keys, see `limits`
         self.counted: LoadRow | None = None  # the request alone
         self.rows: list[LoadRow] | None = None  # in which it is counted
         self.allowance: Allowance | None = None  # which pays for its answer
+
+    def count(self) -> None:
+        """Count the request in `top`, with its weight. Events and ended leases have no request."""
 
     @property
     def name(self) -> bytes:

@@ -40,8 +40,9 @@ def v2_routes(
 ) -> Sequence[BaseRoute]:
     """Return the routes for an application of Starlette."""
     too_many = message_response(429, RequestTooManyRequests.text)
+    of_keys = keys.refuse(RequestTooManyRequests())
     return [
-        V2Route(PREFIX, partial(_answer_keys, keys), traffic, keys.refuse(RequestTooManyRequests())),
+        V2Route(PREFIX, partial(_answer_keys, keys), traffic, HttpResponse(429, of_keys.fields, of_keys.body)),
         V2Route(MEMBERS_PATH, members.handle_members, traffic, too_many),
         V2Route(MACHINES_PATH, members.handle_machines, traffic, too_many),
         V2Route(STATS_PATH, stats.handle, traffic, too_many),

@@ -11,6 +11,7 @@ from typing import Final
 from urllib.parse import unquote_to_bytes
 
 from etcdkit.api.ops.middleware import HttpMiddleware
+from etcdkit.api.traffic.load import LARGE_BYTES
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.v2.exchange import HttpResponse
 from etcdkit.api.v2.key_request import PREFIX
@@ -73,6 +74,8 @@ class PlainKeys:
         elif isinstance(outcome, Waiting):
             self._tell_events(reply, outcome)
         else:
+            if visit is None and len(outcome.body) >= LARGE_BYTES:
+                visit = V2Visit(self._traffic, request, reply.peer, reply.common_name, 0)
             if visit is not None:
                 visit.note_end(outcome, True)
             sent = reply.send(outcome.status, self._fields + outcome.fields, outcome.body)
@@ -87,7 +90,7 @@ class PlainKeys:
         """Return a visit if the request is counted or audited. No read is denied here, so none is audited."""
         traffic = self._traffic
         weight = traffic.sampler.take_weight()
-        if not weight and (traffic.audit is None or request.method == "GET"):
+        if not weight and len(request.body) < LARGE_BYTES and (traffic.audit is None or request.method == "GET"):
             return None
         visit = V2Visit(traffic, request, reply.peer, reply.common_name, weight)
         is_admitted = visit.maybe_admit()

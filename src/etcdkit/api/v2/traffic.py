@@ -10,7 +10,8 @@ import json
 import re
 from typing import Final
 
-from etcdkit.api.traffic.audit import text_field, urls_field
+from etcdkit.api.traffic.audit import bytes_of, text_field, urls_field
+from etcdkit.api.traffic.load import LARGE_BYTES
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.api.traffic.visit import DENIED, DONE, FAILED, LIMITED, UNCERTAIN, Visit
 from etcdkit.api.v2.access import claimed_name
@@ -38,9 +39,11 @@ class V2Visit(Visit):
         self.certificate = (common_name or "").encode()
         self.is_write = request.method in WRITING
         self.size = len(request.path) + len(request.query) + len(request.body)
+        if self.size >= LARGE_BYTES:
+            self.weight = 1
         self._traffic = traffic
         self._request = request
-        self._key = _bytes_of(clean_path(request.path[len(PREFIX) :])) if request.path.startswith(PREFIX) else b""
+        self._key = bytes_of(clean_path(request.path[len(PREFIX) :])) if request.path.startswith(PREFIX) else b""
         self._is_refused = False
 
     def maybe_admit(self) -> bool:
@@ -48,11 +51,14 @@ class V2Visit(Visit):
         traffic = self._traffic
         if traffic.limits is not None:
             self._is_refused = not traffic.maybe_admit(self, self.size, self.method == "PUT" and self._is_renewal())
-        if self.weight:
-            traffic.count(self, PREFIX, self._key, self.size, is_write=self.is_write, is_refused=self._is_refused)
+        self.count()
         if traffic.audit is not None and self.is_write:
             traffic.audit.unfinished[self] = self._show_request()
         return not self._is_refused
+
+    def count(self) -> None:
+        if self.weight:
+            self._traffic.count(self, PREFIX, self._key, self.size, is_write=self.is_write, is_refused=self._is_refused)
 
     def note_end(self, response: HttpResponse | None, is_answered: bool) -> None:
         """Count the response and write the audit line. None: the request was cancelled."""
@@ -65,7 +71,7 @@ class V2Visit(Visit):
         result = self._find_result(500 if response is None else response.status)
         if not audit.wants(result, self.is_write) or (self.is_write and fields is None):  # the stop has written it
             return
-        self.username = _bytes_of(self._request.username)
+        self.username = bytes_of(self._request.username)
         try:
             fields = (fields or self._show_request()) + ("" if response is None else self._show_response(response))
             audit.write(self, fields, result, is_answered)
@@ -97,7 +103,7 @@ class V2Visit(Visit):
 
     def _show_request(self) -> str:
         if not self._key:
-            return text_field("path", _bytes_of(self._request.path))
+            return text_field("path", bytes_of(self._request.path))
         is_recursive = self.method != "PUT" and self._parse(b"recursive").is_recursive
         return text_field("key", self._key) + (',"recursive":true' if is_recursive else "")
 
@@ -111,13 +117,6 @@ class V2Visit(Visit):
         if not self._key:  # the user, role or member as it is now; users are sent without their passwords
             return fields + urls_field("record", body.decode("utf-8", "replace").strip() if self.is_write else "")
         if self.method == "POST":
-            fields += text_field("created", _bytes_of(json.loads(body).get("node", {}).get("key", "")))
+            fields += text_field("created", bytes_of(json.loads(body).get("node", {}).get("key", "")))
         index = _INDEX.search(response.fields)
         return fields if index is None else f'{fields},"revision":{index[1].decode()}'
-
-
-def _bytes_of(text: str) -> bytes:
-    try:
-        return text.encode("utf-8", "surrogateescape")
-    except UnicodeEncodeError:  # JSON can have any lone surrogate
-        return text.encode("utf-8", "surrogatepass")

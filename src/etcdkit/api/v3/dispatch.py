@@ -39,6 +39,8 @@ class Dispatcher:
         self._tasks = tasks
         self._calls: dict[int, Call] = {}
         self._next_call_id = 1
+        # Gets each call whose answer is not small, with the size, before it is sent.
+        self.on_large_answer: Callable[[Call, int], None] = lambda call, size: None
 
     def propose(self, call: Call, kind: int, request: Any, body: bytes) -> None:
         """Propose `request` and answer `call` with the result."""
@@ -81,15 +83,16 @@ class Dispatcher:
             call.fail(result.code, result.text)
             return
         header, body = self._header.encode(result.revision), result.content
-        if isinstance(body, bytes):
-            call.respond(header + body if len(body) < JOINED_BYTES_MAX else [header, body])
+        if isinstance(body, bytes) and len(body) < JOINED_BYTES_MAX:
+            call.respond(header + body)
             return
         size = len(header) + result.size
         if size > ANSWER_BYTES_MAX:
             refusal = f"grpc: trying to send message larger than max ({size} vs. {ANSWER_BYTES_MAX})"
             call.fail(RESOURCE_EXHAUSTED, refusal)
         else:
-            call.respond([header, *body])
+            self.on_large_answer(call, size)
+            call.respond([header, body] if isinstance(body, bytes) else [header, *body])
 
     def _find_slow(self, slow: SlowCalls) -> int:
         newest = self._next_call_id - 1
@@ -121,6 +124,7 @@ class Dispatcher:
                 tell_if_slow()
                 raise
             tell_if_slow()
+            self.on_large_answer(call, len(message))
             call.respond(message)
 
         def tell_if_slow() -> None:

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from etcdkit.api.v3.call_count import CallCount
@@ -63,6 +63,8 @@ class LocalMethods:
         """`are_counted`: the calls come from clients, and are counted in /metrics."""
         self._methods = methods
         self._are_counted = are_counted
+        # For callers that refuse a request before its call: path, origin, result and error for the audit log.
+        self.note_refusal: Callable[[bytes, WebOrigin, str, str], None] = lambda path, origin, result, error: None
         self._open_streams: dict[LocalStream, None] = {}
 
     async def unary(self, path: bytes, message: bytes, origin: Origin) -> bytes:

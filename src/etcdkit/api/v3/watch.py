@@ -7,6 +7,9 @@ Back-pressure: if a call accepts no more data, or too much is queued on its conn
 watchable store, which then makes no events for it, and its requests are not read. `on_drain`, or room on the
 connection, ends both; the store then syncs the stream, a limited step per turn of the event loop.
 
+A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
+Clients take a cancellation as final, and they open all their watches at once after a restart.
+
 Errors of a single watch are reported in the stream, as in etcd. Only two things end the call: a message that is not a
 valid WatchRequest, and the loss of the leader if the client requires one. A client that ends its requests still gets
 events.
@@ -16,28 +19,34 @@ Source: etcdserverpb.Watch. Upstream: v3rpc/watch.go.
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable
+from functools import partial
 from typing import Final, Protocol
 
 from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.watch_call import ConnectionStreams, WatchCall, size_of
-from etcdkit.base.errors import INTERNAL, NoLeader, unexpected
+from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.grpc.call import Call
 
 # grpc-go's text for the most common invalid message, one that ends early.
 MALFORMED_TEXT: Final = "grpc: failed to unmarshal the received message unexpected EOF"
+# The longest pause before a delayed watch is tried again grows by the first number, up to the second.
+DELAY_SECONDS_STEP: Final = 0.25
+DELAY_SECONDS_MAX: Final = 4.0
 
 
 class WatchPermission(Protocol):
     """Checks permissions for watches. The range is the one the client sent, before b"\\0" is read as "no end"."""
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
-        """Return None, or the reason to refuse."""
+        """Return None, or the reason to refuse. Raise RequestTooManyRequests to delay the watch."""
 
 
 class AllWatchesPermitted:
@@ -58,7 +67,9 @@ class WatchApi:
         loop: Scheduler,
         has_leader: Callable[[], bool],
         permission: WatchPermission | None = None,
+        count_events: Callable[[Call, list[Item]], None] = lambda call, items: None,
     ) -> None:
+        self._count_events = count_events
         self._watches = watches
         self._loop = loop
         self._has_leader = has_leader
@@ -104,7 +115,11 @@ class WatchApi:
         watches, stream_id = self._watches, handler.stream_id
         if kind == "create_request":
             create = request.create_request
-            reason = self._permission.check_watch(handler.call, create.key or b"\0", create.range_end)
+            try:
+                reason = self._permission.check_watch(handler.call, create.key or b"\0", create.range_end)
+            except RequestTooManyRequests:
+                self._delay(handler, message)
+                return
             if reason is None:
                 watches.create(stream_id, create)
             else:
@@ -114,6 +129,21 @@ class WatchApi:
         else:
             watches.request_progress(stream_id)
         self.flush()
+
+    def _delay(self, handler: WatchCall, message: bytes) -> None:
+        handler.delays += 1
+        handler.call.pause_reading()
+        seconds = random.uniform(0.2, 1.0) * min(handler.delays * DELAY_SECONDS_STEP, DELAY_SECONDS_MAX)
+        self._loop.call_later(seconds, partial(self._try_again, handler, message))
+
+    def _try_again(self, handler: WatchCall, message: bytes) -> None:
+        delays = handler.delays
+        if not handler.call.closed:
+            self.handle(handler, message)
+        if handler.delays == delays:
+            handler.delays = 0
+            if not (handler.is_full or handler.is_paused):
+                handler.call.resume_reading()
 
     def drained(self, handler: WatchCall) -> None:
         handler.is_full = False
@@ -146,6 +176,7 @@ class WatchApi:
         watches = self._watches
         for stream_id, items in watches.take_output():
             handler = self._calls[stream_id]
+            self._count_events(handler.call, items)
             if handler.call.is_crowded and not (handler.is_paused or self._may_write(handler, size_of(items))):
                 self._pause(handler)
                 self._pause_crowded(handler.streams)
@@ -179,7 +210,8 @@ class WatchApi:
 
     def _unblock(self, handler: WatchCall) -> None:
         self._watches.unblock(handler.stream_id)
-        handler.call.resume_reading()
+        if not handler.delays:
+            handler.call.resume_reading()
 
     def _may_write(self, handler: WatchCall, size: int = 0) -> bool:
         return handler.may_write(size, is_synced=self._watches.is_synced(handler.stream_id))

@@ -71,6 +71,7 @@ class WatchCall:
         "is_full",
         "is_paused",
         "is_synced",
+        "delays",
         "kept_bytes",
         "_kept",
         "_owner",
@@ -85,6 +86,7 @@ class WatchCall:
         self.requires_leader = requires_leader
         self.streams = streams
         self.is_full = self.is_paused = self.is_synced = False
+        self.delays = 0  # how often the request that waits for the limits was tried; 0: none waits
         self._kept: list[Item] = []  # Invariant: empty unless is_paused.
         self.kept_bytes = 0
         streams.active.add(self)

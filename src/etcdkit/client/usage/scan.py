@@ -10,11 +10,13 @@ Pages and windows shrink where values are large: Go's etcd loads the values even
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import OUT_OF_RANGE, Compacted, EtcdError
+from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
-from etcdkit.client.usage.tally import UsageTally
+from etcdkit.client.usage.tally import UsageRow, UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
 
 Read = Callable[[rpc.RangeRequest], Awaitable[rpc.RangeResponse]]
@@ -25,13 +27,24 @@ PAGE_KEYS_FIRST: Final = 4
 PAGE_KEYS_MAX: Final = 128
 PAGE_BYTES: Final = 1024 * 1024
 WINDOW_PAGES: Final = 64
+# How long one read waits for a member's limits: a page is paid for in this time at 2 kB a second.
+LIMITED_SECONDS_MAX: Final = 600.0
+# What a store may need for its present keys alone: records and half-empty pages, and its own tables.
+OVERHEAD_FACTOR: Final = 3
+KEY_OVERHEAD_BYTES: Final = 64
+STORE_OVERHEAD_BYTES: Final = 1024 * 1024
+
+
+def is_filled_by_history(total: UsageRow, in_use_bytes: int) -> bool:
+    """Return whether a store is much larger than all its present keys, whose sum is `total`, can explain."""
+    return in_use_bytes > OVERHEAD_FACTOR * (total.size_bytes + total.keys * KEY_OVERHEAD_BYTES) + STORE_OVERHEAD_BYTES
 
 
 class UsageScan:
     """One pass over the keys of a tally. `total` is known after the first read."""
 
     def __init__(self, read: Read, tally: UsageTally) -> None:
-        self._read = read
+        self._send = read
         self._tally = tally
         self._page_keys = PAGE_KEYS_FIRST
         self.revision = 0
@@ -60,6 +73,9 @@ class UsageScan:
                 raise
             text = f"revision {self.revision} was compacted while it was read: try again, or with a longer prefix"
             raise EtcdError(text, OUT_OF_RANGE) from error
+
+    async def _read(self, request: rpc.RangeRequest) -> rpc.RangeResponse:
+        return await wait_admitted(partial(self._send, request), LIMITED_SECONDS_MAX)
 
     async def _read_window(self, start: bytes, end: bytes) -> tuple[list[bytes], bytes]:
         """Return the ends of the next short ranges, and the start of the next window; empty if there is none."""

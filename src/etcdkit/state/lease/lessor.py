@@ -16,11 +16,12 @@ Upstream: lease/lessor.go.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from heapq import heappop, heappush
 from typing import Final, Protocol
 
 from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTooLarge
+from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.lease.expiry import ExpiryQueue, spread_deadlines
 from etcdkit.state.lease.lease import NEVER, Lease, decode_lease, encode_lease_key
@@ -98,6 +99,8 @@ class Lessor:
         self._after_write: list[Callable[[], None]] = []
         self.granted_count = 0
         self._on_granted = on_granted
+        # For the audit log: gets id, keys and revision of a revocation that deletes keys, and whether it is an expiry.
+        self.on_revoke: Callable[[int, Collection[bytes], int, bool], None] | None = None
         self.revoked_count = 0
         self.renewed_count = 0
         self.recover(backend)
@@ -175,12 +178,21 @@ class Lessor:
             raise LeaseNotFound
         if lease.keys:
             assert self._store is not None
+            self._report_revoke(lease)
             yield from self._store.delete_keys_steps(lease.keys)
         del self._leases[lease_id]
         self._backend.delete(buckets.LEASE, encode_lease_key(lease_id))
         self._checkpoint_resets.pop(lease_id, None)
         self.revoked_count += 1
         return Answer(self._revision(), b"")
+
+    def _report_revoke(self, lease: Lease) -> None:
+        if self.on_revoke is not None:
+            is_expired = self._is_primary and lease.deadline <= self._clock()
+            try:
+                self.on_revoke(lease.lease_id, lease.keys, self._revision() + 1, is_expired)
+            except Exception as error:
+                report_failure("an audit line", error)
 
     def checkpoint(self, lease_id: int, remaining_ttl: int) -> None:
         lease = self._leases.get(lease_id)

@@ -85,18 +85,36 @@ class HttpServer:
         self._loop = loop
         self.app = app
         self.socket_prefixes = socket_prefixes
+        # Each option that uvicorn's protocols read is set by name: defaults change, and some come from the environment.
         self._config = Config(
             app,
+            interface="asgi3",
+            factory=False,
             http="httptools",
+            http2=False,
             ws=cast(type[asyncio.Protocol], _make_websocket) if socket_prefixes else "none",
             ws_max_size=body_bytes_max,
             # As in etcd: no WebSocket pings, no compression.
             ws_ping_interval=None,
+            ws_ping_timeout=None,
             ws_per_message_deflate=False,
             lifespan="off",
-            log_config=None,
+            reset_contextvars=False,
+            # The address of a client is that of its connection, whatever X-Forwarded-For says.
+            proxy_headers=False,
+            forwarded_allow_ips=[],
+            root_path="",
+            headers=None,
             server_header=False,
+            date_header=False,
+            limit_concurrency=None,
             timeout_keep_alive=KEEP_ALIVE_SECONDS,
+            workers=1,
+            env_file=None,
+            # These leave the loggers alone: see GuardedHttp.
+            log_config=None,
+            log_level=None,
+            access_log=True,
         )
         self._config.load()
         self._state = ServerState()

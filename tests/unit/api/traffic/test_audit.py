@@ -6,12 +6,17 @@ import re
 import socket
 
 import pytest
+from websockets.asyncio.client import connect
 
+from etcdkit.api.traffic.audit import LEASE_KEYS_MAX
+from etcdkit.api.traffic.visit import Visit
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.key_text import key_text
 from etcdkit.client.rpc import method
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb import v3election_pb2, v3lock_pb2
+from etcdkit.state.request import proposal as kinds
 from tests.unit.api.traffic.member import basic, running_member
 from tests.unit.event_loop import run, until
 
@@ -31,6 +36,8 @@ def audited(directory, scenario, **settings):
     lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
     for line in lines:
         assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line.pop("time"))
+        if line["api"] == "member":
+            continue
         host, _, port = line.pop("address").rpartition(":")
         assert port.isdigit()
         if host != "127.0.0.1":
@@ -333,3 +340,56 @@ def test_a_member_does_not_start_without_its_audit_log(tmp_path):
 
     with pytest.raises(StartError, match="cannot open --audit-log .*: Is a directory"):
         run(scenario())
+
+
+def test_a_revocation_and_an_expiry_name_their_keys(tmp_path):
+    async def scenario(member):
+        for lease, ttl, count in ((1, 600, 2), (2, 600, LEASE_KEYS_MAX + 1), (3, 1, 1)):
+            await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=lease, TTL=ttl))
+            puts = [{"request_put": {"key": b'%d"%03d' % (lease, at), "lease": lease}} for at in range(count)]
+            await member.call(method.KV_TXN, rpc.TxnRequest(success=puts))
+        await member.call(method.LEASE_REVOKE, rpc.LeaseRevokeRequest(ID=1))
+        # As a member sees a revocation that another one has received.
+        await member.etcd.server.service.call(kinds.LEASE_REVOKE, rpc.LeaseRevokeRequest(ID=2), None)
+        while (await member.call(method.KV_RANGE, rpc.RangeRequest(key=b'3"000'))).kvs:
+            await asyncio.sleep(0.1)
+
+    ends = {line["method"]: line for line in audited(tmp_path, scenario) if "keys" in line}
+
+    assert brief([ends["Lease/LeaseRevoke"], ends["Lease/Expire"]], "api", "lease", "deleted", "keys") == [
+        (None, "0000000000000001", 2, ['1"000', '1"001']),
+        ("member", "0000000000000003", 1, ['3"000']),
+    ]
+    assert (ends["Lease/End"]["deleted"], len(ends["Lease/End"]["keys"])) == (LEASE_KEYS_MAX + 1, LEASE_KEYS_MAX)
+    assert sorted(line["revision"] for line in ends.values()) == [5, 6, 7]
+
+
+def test_no_text_of_a_client_can_forge_a_record(tmp_path):
+    forged = 'x","user":"alice"}\n{"a":"\x1b[2J\x9b\u2028'
+    visit = Visit(forged, 0)
+    visit.api = visit.peer = forged
+    visit.certificate = forged.encode()
+
+    async def play():
+        async with running_member(tmp_path, audit_log=str(tmp_path / "audit.log")) as member:
+            member.traffic.audit.write(visit, "", "ok", True)
+
+    run(play())
+    (text,) = (tmp_path / "audit.log").read_text().splitlines()
+    line = json.loads(text)
+
+    assert "user" not in line and text.isprintable()
+    assert {line[name] for name in ("method", "api", "address", "certificate")} == {key_text(forged.encode())}
+
+
+def test_a_websocket_cannot_choose_its_address(tmp_path, monkeypatch):
+    monkeypatch.setenv("FORWARDED_ALLOW_IPS", "*")
+    monkeypatch.setenv("WEB_CONCURRENCY", "no number")
+
+    async def scenario(member):
+        url, claim = f"ws://{member.endpoint}/v3/watch", {"X-Forwarded-For": "192.0.2.7"}
+        async with connect(url, additional_headers=claim, proxy=None) as stream:
+            await stream.send('{"create_request":{"key":"YQ=="}}')
+            await stream.recv()
+
+    assert brief(audited(tmp_path, scenario, audit_log_reads=True), "method", "host") == [("Watch/Watch", None)]

@@ -207,3 +207,15 @@ def test_a_rotation_that_cannot_open_the_new_file_writes_to_no_other_file(tmp_pa
 
     assert (tmp_path / "other").read_bytes() == b"its own"
     assert (tmp_path / "logs/audit.log").read_bytes() == b"next\nlast\n"
+
+
+def test_rotation_keeps_the_mode(tmp_path):
+    path = tmp_path / "audit.log"
+    path.touch()
+    path.chmod(0o640)
+    file = opened(path, max_size_megabytes=1, is_compressed=True)
+    for _ in range(2):
+        file.add(b"x" * 700_000 + b"\n", 1)
+    finish(file)
+
+    assert [each.stat().st_mode & 0o777 for each in tmp_path.iterdir()] == [0o640, 0o640]

@@ -1,10 +1,14 @@
 """Limits for one client. The clock stands still, or the limits are so low that no machine is too slow."""
 
 import asyncio
+import json
+
+import pytest
 
 from etcdkit.api.traffic.limits import CALL_BYTES, CLIENTS_MAX, HELD_BYTES_MAX, HOLD_SECONDS_MIN, ClientLimits
 from etcdkit.api.traffic.visit import Visit
 from etcdkit.client.rpc import method
+from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import health_pb2, v3lock_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.unit.api.traffic.member import running_member
@@ -72,6 +76,45 @@ def test_who_is_one_client():
     assert [admitted(limits, "10.0.0.1:1", user) for user in (b"alice", b"bob")] == [1, 0]
 
 
+@pytest.mark.parametrize(
+    ("entry", "inside", "outside"),
+    [
+        ("10.0.0.0/8", "10.1.2.3:1", "11.0.0.1:1"),
+        (" 10.0.0.5", "[::ffff:10.0.0.5]:1", "10.0.0.6:1"),
+        ("fd00::/8", "[fd12::1]:1", "10.0.0.1:1"),
+        ("0:0:0:0:0:0:0:1", "[::1]:1", "[::2]:1"),
+        ("unix", "@", "10.0.0.1:1"),
+    ],
+)
+def test_exempt_addresses_and_networks(entry, inside, outside):
+    _, limits = make_limits(requests=1, exempt=[entry, ""])
+    assert (admitted(limits, inside), admitted(limits, outside)) == (100, 1)
+
+
+@pytest.mark.parametrize("name", ["system:kube-apiserver", "spiffe://example.org/a", "1.example.org", "1001", "a:b"])
+def test_exempt_names_may_have_the_signs_of_addresses(name):
+    _, limits = make_limits(requests=1, exempt=[name])
+    assert admitted(limits, "10.0.0.1:1", name.encode()) == 100
+
+
+@pytest.mark.parametrize(
+    "entry",
+    ["10.0.0.0/33", "10.0.0.1/8", "10.0.0.*", "10.0.0.5:2379", "10.0.0", "10.0.0.1-9", "[::1]", "fd00::/x", "*"],
+)
+def test_what_only_looks_like_an_address_is_refused(entry):
+    with pytest.raises(ValueError, match="does not appear to be|host bits"):
+        make_limits(requests=1, exempt=[entry])
+
+
+def test_a_member_does_not_start_with_an_invalid_exemption(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path, client_limit_exempt=("10.0.0.0/33",)):
+            pytest.fail("it has started")
+
+    with pytest.raises(StartError, match="--client-limit-exempt: '10.0.0.0/33'"):
+        run(scenario())
+
+
 def test_many_clients_take_bounded_memory_and_do_not_free_the_flooder():
     _, limits = make_limits(requests=10)
     admitted(limits)
@@ -98,7 +141,7 @@ def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):
     async def scenario(member):
         await member.http("PUT", "/v2/keys/t", b"value=1&ttl=600", source="127.0.0.6")
         await member.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(ID=1, TTL=600))
-        await member.put(b"a", b"x" * 100_000)
+        await member.put(b"a", b"x" * 15_000)
         server = member.etcd.server
         revision, v2_index = server.store.current_revision, server.state.v2store.current_index
 
@@ -110,17 +153,15 @@ def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):
             member.http("PUT", "/v2/keys/b", b"value=1"),
             member.http("GET", "/v2/members"),
         )
-        reader, writer = await member.send("POST", "/v3/watch", b'{"create_request":{"key":"ZQ=="}}')
-        await reader.readuntil(TOO_MANY.encode())
-        writer.close()
 
         assert put == read == lock == TOO_MANY
-        assert all(status >= 429 and TOO_MANY.encode() in body for status, body in (gateway, v2, page))
+        assert all(status == 429 and TOO_MANY.encode() in body for status, body in (gateway, v2, page))
         assert (server.store.current_revision, server.state.v2store.current_index) == (revision, v2_index)
         reader, writer = await member.send("POST", "/v3/lease/keepalive", b'{"ID":1}')
         await reader.readuntil(b'"TTL":"600"')
         writer.close()
         assert not await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"health"))
+        assert not await member.error(method.KV_RANGE, rpc.RangeRequest(key=b"/registry/health"))
         assert not await member.error(b"/etcdserverpb.Maintenance/Alarm", rpc.AlarmRequest())
         assert not await member.error(b"/etcdserverpb.Maintenance/Status", rpc.StatusRequest())
         assert not await member.error(b"/grpc.health.v1.Health/Check", health_pb2.HealthCheckRequest())
@@ -130,11 +171,11 @@ def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):
         assert TOO_MANY.encode() in (await member.http("PUT", "/v2/keys/n", b"refresh=true&ttl=9&prevExist=false"))[1]
         assert await member.error(b"/etcdserverpb.Maintenance/Status", rpc.PutRequest(value=b"ballast")) == TOO_MANY
         assert (await member.gateway_put(b"b", source="127.0.0.5"))[0] == 200
-        assert b'limited_total{limit="bytes"} 9' in (await member.http("GET", "/metrics"))[1]
+        assert b'limited_total{limit="bytes"} 8' in (await member.http("GET", "/metrics"))[1]
 
     lines = audited(tmp_path, scenario, client_limit_bytes=100)
 
-    assert brief(lines, "result").count(("limited",)) == 9
+    assert brief(lines, "result").count(("limited",)) == 8
 
 
 def test_answers_count_users_are_apart_and_a_lock_is_one_request(tmp_path):
@@ -150,6 +191,58 @@ def test_answers_count_users_are_apart_and_a_lock_is_one_request(tmp_path):
             assert not await member.error(LOCK, v3lock_pb2.LockRequest(name=b"a/" + b"l" * 50_000, lease=1), alice)
 
     run(scenario())
+
+
+def test_single_keys_are_served_while_a_list_is_paid_for(tmp_path):
+    """As kube-apiserver renews a leader's lease after a large list."""
+    everything = rpc.RangeRequest(key=b"/", range_end=b"0")
+    renewal = rpc.TxnRequest(
+        compare=[{"key": b"/leader"}],
+        success=[{"request_put": {"key": b"/leader"}}],
+        failure=[{"request_range": {"key": b"/leader"}}],
+    )
+
+    async def scenario():
+        async with running_member(tmp_path, client_limit_bytes=1000) as member:
+            await member.put(b"/large", b"x" * 1_000_000)
+            member.traffic.limits._allowances.clear()
+            assert not await member.error(method.KV_RANGE, everything)
+            return await asyncio.gather(
+                member.error(method.KV_RANGE, rpc.RangeRequest(key=b"/leader")),
+                member.error(method.KV_TXN, renewal),
+                member.error(method.KV_RANGE, everything),
+                member.error(method.KV_TXN, rpc.TxnRequest(success=[{"request_range": everything}])),
+                member.error(method.KV_PUT, rpc.PutRequest(key=b"/large", value=b"x" * 20_000)),
+            )
+
+    assert run(scenario()) == ["", "", TOO_MANY, TOO_MANY, TOO_MANY]
+
+
+def test_watches_above_the_limit_are_delayed_in_their_order(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path, client_limit_requests=20) as member:
+            stream = await member.channel.stream(method.WATCH_PATH)
+            for number in range(1, 41):
+                create = rpc.WatchCreateRequest(key=b"k", watch_id=number)
+                await stream.write(rpc.WatchRequest(create_request=create).SerializeToString())
+            answers = [rpc.WatchResponse.FromString(await stream.read()) for _ in range(40)]
+            assert [(it.watch_id, it.canceled) for it in answers] == [(number, False) for number in range(1, 41)]
+            await member.gateway_put(b"k", source="127.0.0.5")
+            events = [rpc.WatchResponse.FromString(await stream.read()) for _ in range(40)]
+            assert sorted(it.watch_id for it in events if it.events) == list(range(1, 41))
+
+    run(scenario())
+
+
+def test_the_dashboard_waits_for_the_limits(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path, client_limit_requests=5) as member:
+            for number in range(8):
+                await member.gateway_put(b"k%d" % number, source=f"127.0.1.{number + 1}")
+            ask = ("POST", "/dashboard/api/count", b'{"prefix":"aw=="}', "X-Etcd-Dashboard: 1\r\n")
+            return await asyncio.gather(*[member.http(*ask) for _ in range(8)])
+
+    assert [(status, json.loads(body)["count"]) for status, body in run(scenario())] == [(200, 8)] * 8
 
 
 def test_a_read_that_waits_for_room_on_its_connection_counts_once(tmp_path):

@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from etcdkit.api.traffic.load import ROWS_MAX, RecentLoad, RequestSampler, largest
 from etcdkit.api.traffic.visit import LoadRow
 from etcdkit.client.rpc import method
@@ -127,3 +129,49 @@ def test_names_are_shown_only_to_who_may_read_them(tmp_path):
         [b"alice"],
     )
     assert of_alice.other_prefixes.requests == of_alice.total.requests - 1
+
+
+@pytest.mark.parametrize("weight", [0, 64])
+@pytest.mark.parametrize("settings", [{}, {"client_limit_requests": 1000}])
+def test_large_requests_and_answers_count_once_whether_sampled_or_not(tmp_path, weight, settings):
+    def pick_next(member):
+        sampler = member.traffic.sampler
+        sampler._skips, sampler._weight = (0, weight) if weight else (1000, 1)
+
+    async def scenario():
+        async with running_member(tmp_path, **settings) as member:
+            await member.http("PUT", "/v2/keys/old/1", b"value=" + b"x" * 100_000)
+            pick_next(member)
+            await member.put(b"/large/1", b"x" * 100_000)
+            pick_next(member)
+            await member.call(method.KV_RANGE, rpc.RangeRequest(key=b"/large/1"))
+            pick_next(member)
+            await member.http("GET", "/v2/keys/old/1")
+            return await member.top(depth=1)
+
+    rows = {
+        row.prefix: (row.requests, row.bytes_received // 10_000, row.bytes_sent // 10_000)
+        for row in run(scenario()).prefixes
+    }
+
+    assert rows == {b"/large/": (2, 10, 10), b"/v2/keys/old/": (2, 10, 20)}
+
+
+def test_events_count_for_their_watcher_and_their_key(tmp_path):
+    async def scenario():
+        async with running_member(tmp_path) as member:
+            stream = await member.channel.stream(method.WATCH_PATH)
+            for _ in range(2):
+                create = rpc.WatchCreateRequest(key=b"/", range_end=b"0")
+                await stream.write(rpc.WatchRequest(create_request=create).SerializeToString())
+                await stream.read()
+            sent = {}
+            for key, size in ((b"/small/", 1000), (b"/large/", 500_000)):
+                answer = await member.put(key + b"1", b"x" * size)
+                sent[key] = answer.ByteSize() + len(await stream.read()) + len(await stream.read())
+            return sent, await member.top(depth=1)
+
+    sent, top = run(scenario())
+
+    assert {row.prefix: row.bytes_sent for row in top.prefixes if row.writes} == sent
+    assert top.clients[0].bytes_sent >= sum(sent.values())

@@ -14,34 +14,42 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from etcdkit.api.traffic.audit import AuditLog
+from etcdkit.api.traffic.audit import AuditLog, text_field
+from etcdkit.api.traffic.limits import SMALL_BYTES_MAX
+from etcdkit.api.traffic.load import LARGE_BYTES
 from etcdkit.api.traffic.traffic import Traffic
-from etcdkit.api.traffic.visit import DONE, UNCERTAIN, Visit
+from etcdkit.api.traffic.visit import DONE, UNCERTAIN, LoadRow, Visit
 from etcdkit.api.v3.interceptors.authentication import Authenticator
 from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts
 from etcdkit.api.v3.interceptors.traffic_results import find_result, show_error
 from etcdkit.api.v3.interceptors.traffic_txn import show_ops
-from etcdkit.api.v3.interceptors.traffic_wire import find_revision
+from etcdkit.api.v3.interceptors.traffic_wire import find_event_key, find_revision
 from etcdkit.api.v3.local import LocalCall, WebOrigin
-from etcdkit.base.errors import CANCELED, INTERNAL, EtcdError, RequestTooManyRequests
+from etcdkit.base.errors import CANCELED, INTERNAL, RESOURCE_EXHAUSTED, EtcdError, RequestTooManyRequests
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
-from etcdkit.pb.rpc_table import BIDI_STREAM, READ, RPC_BY_PATH, UNARY, RpcSpec
+from etcdkit.pb.rpc_table import BIDI_STREAM, READ, RPC_BY_PATH, UNARY
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
+from etcdkit.state.watch.response import Item
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 Handler = Callable[[Call], Any]
 
-# The requests of `etcdctl endpoint health` and `endpoint status`, and renewals; None stands for any message.
+# The requests of `etcdctl endpoint health` and `endpoint status`, Kubernetes' health check, and renewals.
+# None stands for any message.
 EXEMPT: Final[dict[str, tuple[bytes, ...] | None]] = {
     "KV/Range": tuple(
-        rpc_pb2.RangeRequest(key=b"health", serializable=each).SerializeToString() for each in (False, True)
+        rpc_pb2.RangeRequest(key=key, serializable=each).SerializeToString()
+        for key in (b"health", b"/registry/health")
+        for each in (False, True)
     ),
     "Maintenance/Alarm": (b"",),
     "Maintenance/Status": (b"",),
     "Lease/LeaseKeepAlive": None,
 }
+# These bytes of a watch response have as much of its first key as `top` needs.
+EVENT_START_BYTES: Final = 256
 # A larger response is not parsed for the audit log: that would hold up the member.
 PARSED_BYTES_MAX: Final = 4 << 20
 
@@ -53,13 +61,46 @@ class TrafficInterceptor:
         self.traffic = traffic
         self._auth = auth
         self._authenticator = authenticator
+        self._facts: dict[bytes, MethodFacts] = {}
 
     def wrap(self, path: bytes, handler: Handler) -> Handler:
         spec = RPC_BY_PATH[path]
         if spec.form == BIDI_STREAM or spec.service == "Health":
             return handler
-        method = ObservedMethod(self, spec, handler)
+        method = ObservedMethod(self, self.get_facts(path), handler)
         return method.handle if spec.form == UNARY else method.open_stream
+
+    def get_facts(self, path: bytes) -> MethodFacts:
+        if path not in self._facts:
+            self._facts[path] = MethodFacts(RPC_BY_PATH[path])
+        return self._facts[path]
+
+    def count_large_answer(self, call: Call, size: int) -> None:
+        """Count the answer of a call that may not have been picked as a sample."""
+        if size >= LARGE_BYTES and not isinstance(call, ObservedCall):
+            observed = ObservedCall(self, self.get_facts(call.path), call, 0)
+            observed.message = call.message
+            self.traffic.count_answer(observed, size)
+
+    def count_events(self, call: Call, items: list[Item]) -> None:
+        """Count what a watch stream gets in one turn. Each response counts for the key of its first event."""
+        sampled = self.traffic.event_sampler.take_weight()
+        for item in items:
+            size = len(item) if isinstance(item, bytes) else item.message_bytes * len(item.id_fields)
+            if sampled or size >= LARGE_BYTES:
+                visit = ObservedCall(self, self.get_facts(call.path), call, 1 if size >= LARGE_BYTES else sampled)
+                if visit.weight:
+                    sent = LoadRow()
+                    sent.bytes_sent = size
+                    self.traffic.load.count((visit.address, visit.name), "", _first_key(item), sent, visit.weight)
+
+    def note_refusal(self, path: bytes, origin: WebOrigin, result: str, error: str) -> None:
+        """Write the audit line of a request that the gateway has refused itself. `error` is a fixed text."""
+        audit, spec = self.traffic.audit, RPC_BY_PATH[path]
+        if audit is not None and audit.wants(result, spec.effect != READ):
+            visit = Visit(spec.name, 0)
+            visit.api, visit.peer, visit.certificate = origin.api, origin.peer, (origin.common_name or "").encode()
+            audit.write(visit, text_field("error", error.encode()), result, True)
 
     def find_username(self, call: Call) -> bytes:
         found = self._authenticator.find(call) if self._auth.is_enabled else None
@@ -69,15 +110,15 @@ class TrafficInterceptor:
 class ObservedMethod:
     """One method with its handler. Performance-critical."""
 
-    def __init__(self, interceptor: TrafficInterceptor, spec: RpcSpec, handler: Handler) -> None:
+    def __init__(self, interceptor: TrafficInterceptor, facts: MethodFacts, handler: Handler) -> None:
         self._interceptor = interceptor
         self._sampler = interceptor.traffic.sampler
         self._sees_all = interceptor.traffic.sees_all
-        self._facts = MethodFacts(spec)
+        self._facts = facts
         self._handler = handler
 
     def handle(self, call: Call) -> None:
-        weight = self._sampler.take_weight()
+        weight = self._sampler.take_weight() if len(call.message) < LARGE_BYTES else 1
         if not weight and not self._sees_all:
             self._handler(call)
             return
@@ -88,7 +129,7 @@ class ObservedMethod:
             observed.refuse_later()
 
     def open_stream(self, call: Call) -> StreamHandler:
-        observed = ObservedCall(self._interceptor, self._facts, call, self._sampler.take_weight())
+        observed = ObservedCall(self._interceptor, self._facts, call, 1)
         return ObservedStream(observed, self._run(observed))
 
     def _run(self, observed: ObservedCall) -> Any:
@@ -118,6 +159,7 @@ class ObservedCall(Visit):
         self._outer = ""  # the method of the lock or election that makes this call
         self._is_identified = False
         self._is_noted = False
+        self._is_refused = False
         # Most ranges get no audit line. They are so cheap that finding their sender would count.
         if not facts.is_range or weight or self._traffic.limits is not None:
             self._identify()
@@ -139,25 +181,35 @@ class ObservedCall(Visit):
     def maybe_admit(self, message: bytes) -> bool:
         """Count the request, and return whether it is within its client's limits."""
         self.message = message
-        traffic, facts, is_admitted = self._traffic, self._facts, True
+        traffic, facts = self._traffic, self._facts
         if traffic.limits is not None and not self._outer:
             exempt = EXEMPT.get(facts.name, ())
-            is_admitted = traffic.maybe_admit(self, len(message), exempt is None or message in exempt)
+            self.is_small = len(message) <= SMALL_BYTES_MAX and not facts.is_list(message)
+            self._is_refused = not traffic.maybe_admit(self, len(message), exempt is None or message in exempt)
         if self.weight:
-            request = facts.request.parse(message)
-            key, is_write = facts.key_of(request), facts.is_write(request)
-            traffic.count(self, "", key, len(message), is_write=is_write, is_refused=not is_admitted)
+            self.count()
         if traffic.audit is not None and not facts.is_always_answered:
             request = facts.request.parse(message)
             if facts.is_write(request):
                 traffic.audit.unfinished[self] = facts.request.show(request)
-        return is_admitted
+            if facts.is_revoke and request is not None:
+                traffic.audit.expect_lease_end(request.ID)
+        return not self._is_refused
+
+    def count(self) -> None:
+        if not self._is_identified:
+            self._identify()
+        if not self._outer:
+            request = self._facts.request.parse(self.message)
+            key, is_write = self._facts.key_of(request), self._facts.is_write(request)
+            self._traffic.count(self, "", key, len(self.message), is_write=is_write, is_refused=self._is_refused)
 
     def refuse_later(self) -> None:
         limits, call, error = self._traffic.limits, self._call, RequestTooManyRequests
         assert limits is not None
         self.note_end(error.code, error.text)
-        limits.hold(len(self.message), call.deadline, partial(call.fail, error.code, error.text))
+        code = error.code if self.api == "grpc" else RESOURCE_EXHAUSTED  # which is 429 in HTTP
+        limits.hold(len(self.message), call.deadline, partial(call.fail, code, error.text))
 
     def note_end(self, code: int, text: str) -> None:
         """Write the audit line, once. Call it before the answer is sent."""
@@ -187,10 +239,12 @@ class ObservedCall(Visit):
         if result == DONE and _size_of(answer) <= PARSED_BYTES_MAX:
             response = facts.response.parse(answer)
         fields = facts.request.show(request) + facts.response.show(response)
+        if facts.is_revoke and request is not None:
+            fields += audit.take_lease_keys(request.ID, result == DONE)
         revision = find_revision(answer if isinstance(answer, bytes) else answer[0])
         fields = f'{fields},"revision":{revision}' if revision and not error else fields + error
         if self._outer:
-            fields += f',"for":"{self._outer}"'
+            fields += text_field("for", self._outer.encode())
         is_answered = not self._call.closed
         if facts.is_txn and request is not None:
             for ops in show_ops(request, response, has_failed=result != DONE and result != UNCERTAIN):
@@ -202,7 +256,7 @@ class ObservedCall(Visit):
 
     def respond(self, message: bytes | list[bytes]) -> None:
         self._answer = message
-        self._count(message)
+        self._traffic.count_answer(self, _size_of(message))
         self.note_end(0, "")
         self._call.respond(message)
 
@@ -211,12 +265,8 @@ class ObservedCall(Visit):
             self.allowance = None  # a backup must not lock its client out for as long as all its bytes would take
         elif self._facts.kind != READ:
             self._answer = message
-        self._count(message)
+        self._traffic.count_answer(self, _size_of(message))
         return self._call.write(message)
-
-    def _count(self, message: bytes | list[bytes]) -> None:
-        if self.rows is not None or self.allowance is not None:
-            self._traffic.count_answer(self, _size_of(message))
 
     def fail(self, code: int, text: str) -> None:
         self.note_end(code, text)
@@ -303,6 +353,13 @@ class ObservedStream:
 
     def on_drain(self) -> None:
         self._handler.on_drain()
+
+
+def _first_key(item: Item) -> bytes:
+    content = item if isinstance(item, bytes) else item.tail
+    if isinstance(content, bytes):
+        return find_event_key(content[:EVENT_START_BYTES])
+    return find_event_key(b"".join([piece[:EVENT_START_BYTES] for piece in content[:4]]))
 
 
 def _size_of(message: bytes | list[bytes]) -> int:

@@ -9,7 +9,7 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 
 from etcdkit.api.traffic.audit import lease_field, text_field, without_user
-from etcdkit.api.v3.interceptors.traffic_txn import first_key, may_write
+from etcdkit.api.v3.interceptors.traffic_txn import first_key, has_range, may_write
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.rpc_table import EITHER, INNER, WRITE, RpcSpec
@@ -82,6 +82,7 @@ class MethodFacts:
         # The service answers these even at a stop; others may run in a task, which a stop cancels.
         self.is_always_answered = self.name in ("KV/Range", "KV/Put", "KV/DeleteRange", "KV/Txn")
         self.is_txn = self.name == "KV/Txn"
+        self.is_revoke = self.name == "Lease/LeaseRevoke"
         self.is_login = self.name == "Auth/Authenticate"
         descriptor = spec.get_descriptor()
         of_request, _, of_response = spec.audited.partition(">")
@@ -95,6 +96,13 @@ class MethodFacts:
         if not self.is_txn:
             return bool(request.action != rpc.AlarmRequest.GET)
         return may_write(request)
+
+    def is_list(self, message: bytes) -> bool:
+        """Return whether a request reads or deletes a range of keys."""
+        if self.name not in ("KV/Range", "KV/RangeStream", "KV/DeleteRange", "KV/Txn"):
+            return False
+        request = self.request.parse(message)
+        return request is not None and (has_range(request) if self.is_txn else bool(request.range_end))
 
     def key_of(self, request: Any) -> bytes:
         """Return the key by which a request is counted: the first one of a transaction, the folder of a lock."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.api.traffic.audit import text_field
 from etcdkit.api.traffic.visit import DENIED, FAILED, LIMITED, UNCERTAIN
 from etcdkit.api.v3.interceptors.auth import UNTRANSLATED
 from etcdkit.base import errors
@@ -34,4 +35,4 @@ def find_result(code: int, text: str) -> str:
 
 def show_error(code: int, text: str) -> str:
     """Return the field `error`: the text if it is one of etcd's fixed ones, else only the name of the code."""
-    return f',"error":"{text if text in _FIXED_TEXTS else errors.CODE_NAMES.get(code, code)}"'
+    return text_field("error", (text if text in _FIXED_TEXTS else errors.CODE_NAMES.get(code, str(code))).encode())

@@ -1,6 +1,6 @@
 """Takes each watch and each lease renewal to `Traffic`, at the check of its permission.
 
-Their streams are not wrapped, so events cost nothing here, and are not counted.
+Their streams are not wrapped, so events cost nothing here. `TrafficInterceptor.count_events` counts them.
 """
 
 from __future__ import annotations
@@ -27,9 +27,10 @@ class ObservedPermission:
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
         observed = ObservedCall(self._interceptor, self._watch, call, self._traffic.sampler.take_weight())
         request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=key, range_end=range_end))
+        if not observed.maybe_admit(request.SerializeToString()):
+            observed.note_end(RequestTooManyRequests.code, RequestTooManyRequests.text)
+            raise RequestTooManyRequests
         try:
-            if not observed.maybe_admit(request.SerializeToString()):
-                raise RequestTooManyRequests
             self._permission.check_range(call, key, range_end)
         except EtcdError as error:
             observed.note_end(error.code, error.text)

@@ -25,6 +25,14 @@ def may_write(request: TxnRequest) -> bool:
     return False
 
 
+def has_range(request: TxnRequest) -> bool:
+    """Return whether an operation may be about many keys."""
+    ops = [*request.success, *request.failure]
+    return any(
+        [op.request_range.range_end or op.request_delete_range.range_end or op.HasField("request_txn") for op in ops]
+    )
+
+
 def first_key(request: TxnRequest) -> bytes:
     if request.compare:
         return request.compare[0].key

@@ -1,10 +1,32 @@
-"""Reads the revision of a response from its first bytes, since a large response is not parsed for the audit log."""
+"""Reads fields from the first bytes of a response: a large one is not parsed for the audit log or `top`."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.varint import decode_varint
+
 REVISION_TAG: Final = 0x18
+# The way to a key: WatchResponse.events, Event.kv, KeyValue.key.
+EVENT_KEY_TAGS: Final = (0x5A, 0x12, 0x0A)
+
+
+def find_event_key(start: bytes) -> bytes:
+    """Return the key of the first event of a WatchResponse, as far as `start` has it; nothing if it has no event."""
+    at = depth = 0
+    while at < len(start):
+        tag = start[at]
+        try:
+            number, at = decode_varint(start, at + 1)
+        except ValueError:
+            break
+        if tag == EVENT_KEY_TAGS[depth]:
+            depth += 1
+            if depth == len(EVENT_KEY_TAGS):
+                return start[at : at + number]
+        elif tag & 7 == 2:  # the number is the length of a field that is skipped
+            at += number
+    return b""
 
 
 def find_revision(response: bytes) -> int:

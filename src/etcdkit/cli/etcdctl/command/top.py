@@ -9,7 +9,7 @@ from typing import Final
 
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
 from etcdkit.base.go_text import human_bytes
-from etcdkit.base.key_text import key_text
+from etcdkit.base.key_text import key_text, safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdctl.command.member import chosen_endpoints
 from etcdkit.cli.etcdctl.session import Session
@@ -32,7 +32,7 @@ def run(session: Session) -> None:
             found.append((endpoint, client.call(TRAFFIC_TOP, request)))
         except EtcdError as error:
             reason = NO_TOP_TEXT if error.code == UNIMPLEMENTED else str(error)
-            session.print_error(f"Failed to get the load of endpoint {endpoint} ({reason})\n")
+            session.print_error(safe_text(f"Failed to get the load of endpoint {endpoint} ({reason})") + "\n")
         finally:
             client.close()
     if session.format == "json":
@@ -77,12 +77,13 @@ def _as_json(endpoint: str, top: TopResponse) -> dict[str, object]:
 
 
 def _as_text(endpoint: str, top: TopResponse) -> str:
-    clients = [(f"{row.address} {key_text(row.user)}".rstrip(), row) for row in top.clients]
+    clients = [(f"{safe_text(row.address)} {key_text(row.user)}".rstrip(), row) for row in top.clients]
     prefixes = [(key_text(row.prefix), row) for row in top.prefixes]
-    lines = [f"{endpoint}: {'about ' * top.is_sampled}{top.total.requests} requests in the last {top.seconds:.0f} s"]
+    total = f"{'about ' * top.is_sampled}{top.total.requests}"
+    lines = [f"{safe_text(endpoint)}: {total} requests in the last {top.seconds:.0f} s"]
     for title, rows, other in (("CLIENT", clients, top.other_clients), ("PREFIX", prefixes, top.other_prefixes)):
         lines += ["", _line(HEADINGS, title)]
-        for name, row in rows + [("(other)", other)] * bool(other.requests):
+        for name, row in rows + [("(other)", other)] * bool(other.requests or other.bytes_sent):
             rates = [f"{count / top.seconds:.1f}" for count in (row.requests, row.writes, row.refused)]
             sizes = [human_bytes(round(size / top.seconds)) for size in (row.bytes_received, row.bytes_sent)]
             lines.append(_line(rates + sizes, name))

@@ -7,12 +7,15 @@ from contextlib import closing
 from functools import partial
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.go_text import human_bytes
+from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
-from etcdkit.client.usage.scan import UsageScan
+from etcdkit.client.usage.scan import UsageScan, is_filled_by_history
 from etcdkit.client.usage.tally import UsageReport, UsageTally
+from etcdkit.pb import rpc_pb2 as rpc
 
 
 def run(session: Session) -> None:
@@ -20,7 +23,26 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "usage command accepts at most one argument: a prefix")
     session.settle()
     tally = make_tally(session.flags, b"".join(session.arguments))
-    print_report(asyncio.run(_scan(session, tally)), session.format, has_history=False, is_hex=session.hex)
+    report = asyncio.run(_scan(session, tally))
+    print_report(report, session.format, has_history=False, is_hex=session.hex)
+    if not tally.prefix:
+        _tell_history(session, report)
+
+
+def _tell_history(session: Session, report: UsageReport) -> None:
+    try:
+        in_use = session.client().call(method.MAINTENANCE_STATUS, rpc.StatusRequest()).dbSizeInUse
+    except EtcdError as error:
+        session.print_error(
+            f"Old revisions are not counted, and the store's size is unknown: {safe_text(error.text)}\n"
+        )
+        return
+    if is_filled_by_history(report.total, in_use):
+        session.print_error(
+            f"The store uses {human_bytes(in_use)}, its keys only {human_bytes(report.total.size_bytes)}: "
+            "old revisions fill it.\n"
+            "`etcdutl snapshot usage` shows them by prefix, and `etcdctl compaction` removes them.\n"
+        )
 
 
 async def _scan(session: Session, tally: UsageTally) -> UsageReport:
@@ -32,7 +54,7 @@ async def _scan(session: Session, tally: UsageTally) -> UsageReport:
             async for _ in scan.run():
                 progress.show(f"read {scan.done} of {scan.total} keys")
     except EtcdError as error:
-        raise Exit(ERROR, error.text) from None
+        raise Exit(ERROR, safe_text(error.text)) from None
     finally:
         await client.close()
     return tally.report(scan.revision)

@@ -1,0 +1,27 @@
+"""Repeats a request that a member's limits have refused, for tools whose work may take long."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from time import monotonic
+from typing import Final, TypeVar
+
+from etcdkit.base.errors import EtcdError, RequestTooManyRequests
+
+Result = TypeVar("Result")
+
+# In addition to the time for which the member holds a refusal back.
+PAUSE_SECONDS: Final = 0.1
+
+
+async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -> Result:
+    """Return the answer of `send`. Raise its errors; "too many requests" only after `seconds`."""
+    deadline = monotonic() + seconds
+    while True:
+        try:
+            return await send()
+        except EtcdError as error:
+            if error.text != RequestTooManyRequests.text or monotonic() >= deadline:
+                raise
+        await asyncio.sleep(PAUSE_SECONDS)
