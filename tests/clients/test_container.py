@@ -118,7 +118,7 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
         assert subprocess.run(ctl, capture_output=True, env=clean_environment(), check=True).stdout == b"OK\n"
         process = Path(f"/proc/{member.process.pid}")
         assert (process / "comm").read_text() == "etcd\n"  # for pgrep and ps -C
-        assert (process / "cmdline").read_text().split("\0")[0].endswith("/etcd")  # for pidof
+        assert (process / "cmdline").read_text().split("\0")[0] == "etcd"  # for pidof
     assert Path(here(f"{STATE}/data/member/wal", tmp_path)).is_dir()
     assert os.access(programs / "etcdutl", os.X_OK)
 

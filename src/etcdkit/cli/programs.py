@@ -34,7 +34,11 @@ SERVER_LIBRARIES: Final = (
 
 def etcd() -> NoReturn:
     """Run `etcd`."""
-    _check_libraries("etcd")
+    _check_machine("etcd")
+    from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
+
+    set_process_name()
+    set_signal_actions()
     from etcdkit.cli.etcd.main import main
 
     main()
@@ -42,7 +46,7 @@ def etcd() -> NoReturn:
 
 def etcdutl() -> int:
     """Run `etcdutl`; return its exit code."""
-    _check_libraries("etcdutl")
+    _check_machine("etcdutl")
     from etcdkit.cli.etcdutl.main import main
 
     return main()
@@ -62,9 +66,11 @@ def advice_before(program: str) -> str:
     return ""
 
 
-def _check_libraries(program: str) -> None:
-    """End the process with one line if a library is missing."""
+def _check_machine(program: str) -> None:
+    """End the process with one line if a library is missing, or the processor is not supported."""
     advice = advice_before(program)
+    if sys.byteorder != "little":
+        advice = f"{program} does not run on big-endian processors: it reads the files of its store as little-endian"
     if advice:
         print(advice, file=sys.stderr)
         sys.exit(1)
