@@ -104,8 +104,9 @@ def open_outputs(names: Sequence[str], rotation: LogRotation | None = None) -> l
 
 
 def check_is_single_file(names: Sequence[str]) -> None:
-    """Raise LogOutputError unless `names` is a single file path: only a file can be rotated."""
-    if len(names) != 1 or names[0] in (DEFAULT_OUTPUT, JOURNAL_OUTPUT, "stderr", "stdout"):
+    """Raise LogOutputError unless `names` has one file to rotate. Like etcd, accept several outputs without a file."""
+    files = set(names) - {DEFAULT_OUTPUT, JOURNAL_OUTPUT, "stderr", "stdout"}
+    if len(files) > 1 or (not files and len(names) <= 1):
         raise LogOutputError("--log-outputs requires a single file path when --log-rotate-config-json is defined")
 
 

@@ -234,6 +234,14 @@ def test_outputs_refused(outputs: tuple[str, ...], text: str) -> None:
     assert str(caught.value) == text
 
 
+def test_a_rotated_file_beside_stderr(tmp_path, capfd):
+    log = build_logger(outputs=("stderr", str(tmp_path / "log")), rotation=LogRotation())
+    log_info(log, "here")
+    close_logger(log)
+
+    assert '"msg":"here"' in (tmp_path / "log").read_text() == capfd.readouterr().err
+
+
 def test_rotation_needs_one_file() -> None:
     with pytest.raises(LogOutputError, match="requires a single file path"):
         build_logger(outputs=("stderr",), rotation=LogRotation())

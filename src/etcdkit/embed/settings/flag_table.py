@@ -201,7 +201,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("logger", "string", "zap", LOGGING, WORKS, "Shape of the log; only 'zap' exists."),
     ServerFlag("log-outputs", "strings", "default", LOGGING, WORKS, "Comma-separated: 'stderr', 'stdout', 'default' (stderr), 'systemd/journal' or paths of files."),
     ServerFlag("log-level", "string", "info", LOGGING, WORKS, "debug, info, warn, error, panic or fatal."),
-    ServerFlag("enable-log-rotation", "bool", "false", LOGGING, WORKS, "Rotate the log; needs exactly one file in --log-outputs."),
+    ServerFlag("enable-log-rotation", "bool", "false", LOGGING, WORKS, "Rotate the one file in --log-outputs; 'stderr' or 'stdout' may be beside it."),
     ServerFlag("log-rotation-config-json", "string", LOG_ROTATION_DEFAULT, LOGGING, WORKS, "maxsize (MB), maxage (days), maxbackups, localtime and compress of the rotation."),
     # --- Tracing
     ServerFlag("experimental-enable-distributed-tracing", "bool", "false", TRACING, REFUSED, "Send traces to a collector.", note=_TRACING),
