@@ -13,7 +13,10 @@ Upstream: client/pkg/srv, Config.GetDNSClusterNames.
 from __future__ import annotations
 
 import asyncio
+import io
 import logging
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.base.log import log_info, log_warn
@@ -29,6 +32,9 @@ if TYPE_CHECKING:
 
 # Go's resolver tries each of up to three servers twice, for 5 s each.
 LOOKUP_SECONDS_MAX: Final = 30.0
+RESOLV_CONF: Final = Path("/etc/resolv.conf")
+# For a resolv.conf that names none, as in Go.
+NAME_SERVERS_DEFAULT: Final = ("127.0.0.1", "::1")
 
 Address = tuple[str, int]
 
@@ -131,6 +137,28 @@ def _names_to_try(resolver: Resolver, name: str) -> list[str]:
     return [f"{name}.", *searched] if is_tried_first else [*searched, f"{name}."]
 
 
+def read_resolver(path: Path) -> Resolver:
+    """Return the resolver of a resolv.conf. Like Go and the C library, skip what is invalid; dnspython would fail."""
+    import dns.asyncresolver
+    import dns.exception
+    import dns.inet
+
+    resolver = dns.asyncresolver.Resolver(configure=False)
+    servers: list[str] = []
+    lines: list[str] = []
+    with suppress(OSError):
+        lines = path.read_text("utf-8-sig", errors="replace").splitlines()
+    for line in lines:
+        words = line.split()
+        if words[:1] == ["nameserver"]:
+            servers += filter(dns.inet.is_address, words[1:2])
+            continue
+        with suppress(dns.exception.DNSException):  # dnspython requires a server in each text
+            resolver.read_resolv_conf(io.StringIO(f"{line}\nnameserver {NAME_SERVERS_DEFAULT[0]}"))
+    resolver.nameservers = servers or list(NAME_SERVERS_DEFAULT)
+    return resolver
+
+
 class Dns:
     """A DNS client that uses the system's resolver, or a given one."""
 
@@ -141,12 +169,11 @@ class Dns:
     async def find_targets(self, name: str) -> list[SrvTarget]:
         """Return the targets of an SRV name, in the order of preference. Raise LookupFailed."""
         # Imported here because the library is large and most members do not use DNS discovery.
-        import dns.asyncresolver
         import dns.exception
         import dns.resolver
 
         try:
-            resolver = self._resolver or dns.asyncresolver.Resolver()
+            resolver = self._resolver or read_resolver(RESOLV_CONF)
             answer = await self._search(resolver, name)
         except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
             raise LookupFailed(f"lookup {name}: no such host") from None

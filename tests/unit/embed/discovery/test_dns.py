@@ -14,7 +14,7 @@ import dns.name
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, find_cluster_in_dns
+from etcdkit.embed.discovery.dns import Dns, LookupFailed, find_cluster_in_dns, read_resolver
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from tests.name_server import NameServer
@@ -177,3 +177,21 @@ def test_the_search_goes_on_after_a_domain_that_gets_no_answer():
                 await Dns(resolver).find_targets("_other._tcp.etcd.test")
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("content", "servers", "search"),
+    [
+        (b"nameserver dns.example\nnameserver 10.0.0.1 # first\nnameserver\n", ["10.0.0.1"], []),
+        (b"# f\xfcr uns\r\nnameserver fe80::1\r\nsearch a.test\r\ndomain a..b\r\n", ["fe80::1"], ["a.test."]),
+        (b"search a.test b.test\n", ["127.0.0.1", "::1"], ["a.test.", "b.test."]),
+        (None, ["127.0.0.1", "::1"], []),
+    ],
+)
+def test_invalid_lines_of_resolv_conf_are_skipped(tmp_path, content, servers, search):
+    if content is not None:
+        (tmp_path / "resolv.conf").write_bytes(content)
+
+    resolver = read_resolver(tmp_path / "resolv.conf")
+
+    assert (resolver.nameservers, list(map(str, resolver.search))) == (servers, search)
