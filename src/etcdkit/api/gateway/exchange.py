@@ -10,9 +10,12 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
+from starlette.datastructures import Headers
+from starlette.requests import cookie_parser
 from starlette.types import Receive, Scope, Send
 
 BEARER_PROTOCOL: Final = "Bearer"
+TOKEN_COOKIE: Final = "token"
 Header = tuple[bytes, bytes]
 
 
@@ -85,6 +88,7 @@ class WebSocketExchange:
         self._receive = receive
         self._send = send
         self._protocols: list[str] = scope["subprotocols"]
+        self._cookie_token = _find_cookie_token(scope)
 
     async def accept(self) -> None:
         """Accept it. Scripts in browsers cannot set headers, so a token may follow Bearer in the list of protocols."""
@@ -94,6 +98,8 @@ class WebSocketExchange:
             answer["subprotocol"] = BEARER_PROTOCOL
             if len(self._protocols) > 1:
                 self.headers.append((b"authorization", self._protocols[1].encode()))
+        if self._cookie_token:  # last, because the first token counts
+            self.headers.append((b"authorization", self._cookie_token.encode()))
         await self._send(answer)
 
     async def read(self) -> bytes | None:
@@ -118,6 +124,19 @@ class WebSocketExchange:
 
     async def finish(self) -> None:
         await self._send({"type": "websocket.close", "code": 1000})
+
+
+def _find_cookie_token(scope: Scope) -> str:
+    """Return the token in a WebSocket's cookie, unless a page of another origin has opened the WebSocket.
+
+    A browser sends the cookie for every page, and CORS does not apply to WebSockets. Go's etcd does not check this.
+    """
+    headers = Headers(scope=scope)
+    host = headers.get("host", "")
+    own = [f"https://{host}"] if scope.get("scheme") == "wss" else [f"http://{host}", f"https://{host}"]  # a TLS proxy
+    if "origin" in headers and headers["origin"] not in own:
+        return ""
+    return cookie_parser(headers.get("cookie", "")).get(TOKEN_COOKIE, "")
 
 
 def _peer(scope: Scope) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.api.gateway.exchange import Gone, HttpExchange, WebSocketExchange
+from etcdkit.api.gateway.origin import HttpOrigin
 from tests.unit.api.gateway.asgi import FakeClient
 from tests.unit.event_loop import run
 
@@ -59,5 +60,31 @@ def test_messages_of_a_socket_are_lines() -> None:
             {"type": "websocket.send", "text": "Not Found"},
             {"type": "websocket.close", "code": 1000},
         ]
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("scheme", "origin", "protocols", "token"),
+    [
+        ("ws", None, [], b"of.cookie"),
+        ("ws", b"http://a:1", [], b"of.cookie"),
+        ("wss", b"https://a:1", [], b"of.cookie"),
+        ("ws", b"http://a:1", ["Bearer", "given"], b"given"),
+        ("wss", b"http://a:1", [], None),
+        ("ws", b"http://a:2", [], None),
+        ("ws", b"http://b:1", [], None),
+        ("ws", b"null", [], None),
+    ],
+)
+def test_the_cookie_is_a_token_unless_another_origin_sends_it(scheme, origin, protocols, token):
+    async def scenario():
+        client = FakeClient("/")
+        headers = [(b"host", b"a:1"), (b"cookie", b"x=y; token=of.cookie"), *([(b"origin", origin)] if origin else [])]
+        client.scope |= {"type": "websocket", "scheme": scheme, "subprotocols": protocols, "headers": headers}
+        client.incoming.put_nowait({"type": "websocket.connect"})
+        exchange = WebSocketExchange(client.scope, client.receive, client.send)
+        await exchange.accept()
+        assert HttpOrigin(exchange.headers, "").metadata(b"authorization") == token
 
     run(scenario())
