@@ -38,12 +38,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} applies slower than the cluster commits."}
       - alert: EtcdkitCallsFail
-        expr: "sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{grpc_code=~\"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded\"}[5m])) / sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total[5m])) > 0.05"
+        expr: "sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~\".*etcd.*\",grpc_code=~\"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded\"}[5m])) / sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~\".*etcd.*\"}[5m])) > 0.05"
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "More than 5 % of the calls of {{ $labels.grpc_method }} fail at {{ $labels.instance }}."}
       - alert: EtcdkitCallsSlow
-        expr: "histogram_quantile(0.99, sum by (job, instance, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{grpc_type=\"unary\",grpc_method!=\"Defragment\"}[5m]))) > 0.2"
+        expr: "histogram_quantile(0.99, sum by (job, instance, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~\".*etcd.*\",grpc_type=\"unary\",grpc_method!=\"Defragment\"}[5m]))) > 0.2"
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "1 % of the calls of {{ $labels.grpc_method }} take longer than {{ $value }} s at {{ $labels.instance }} (needs --metrics=extensive)."}
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Most of the store of {{ $labels.instance }} is unused: defragment it."}
       - alert: EtcdkitDescriptorsEnd
-        expr: "process_open_fds / process_max_fds > 0.8"
+        expr: "process_open_fds{job=~\".*etcd.*\"} / process_max_fds > 0.8"
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its descriptors open."}

@@ -11,7 +11,7 @@ import pytest
 from tests.clients.installed import UNIT, loopback, read_unit, read_variables, started
 from tests.clients.machine import NAMESPACE, as_a_user
 from tests.ours import ours_binary
-from tests.reference import clean_environment, reference_binary
+from tests.reference import REPOSITORY, clean_environment, reference_binary
 
 pytestmark = pytest.mark.slow
 # Where the unit expects the program, and its state: here they are elsewhere.
@@ -26,6 +26,13 @@ def test_systemd_takes_the_unit(tmp_path: Path) -> None:
     unit.write_text(UNIT.read_text().replace(PROGRAM, str(ours_binary("etcd"))))
     done = subprocess.run([analyze, "verify", str(unit)], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+
+
+def test_the_unit_allows_a_long_start_and_the_audit_log_of_the_manual():
+    service = read_unit()
+
+    assert service["TimeoutStartSec"] == "infinity"
+    assert f"--audit-log /var/log/{service['LogsDirectory']}/" in (REPOSITORY / "docs/traffic.md").read_text()
 
 
 def test_what_the_unit_starts_tells_when_it_serves(tmp_path: Path) -> None:

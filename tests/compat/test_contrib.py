@@ -79,3 +79,31 @@ def test_every_alert_says_for_how_long_how_bad_and_what() -> None:
             assert re.fullmatch(r"\d+m", rule["for"]), rule
             assert rule["labels"]["severity"] in ("warning", "critical")
             assert rule["annotations"]["summary"]
+
+
+def test_alerts_on_common_metrics_fire_only_for_etcd(tmp_path):
+    promtool = need("prometheus", partial(find_program, "promtool"))
+    series = {}
+    for job in ("etcd", "shop"):
+        call = f'job="{job}",grpc_type="unary",grpc_method="Put"'
+        series |= {
+            f'process_open_fds{{job="{job}"}}': "900+0x30",
+            f'process_max_fds{{job="{job}"}}': "1024+0x30",
+            f'grpc_server_handled_total{{{call},grpc_code="Internal"}}': "0+10x30",
+            f'grpc_server_handling_seconds_bucket{{{call},le="1"}}': "0+60x30",
+            f'grpc_server_handling_seconds_bucket{{{call},le="+Inf"}}': "0+60x30",
+        }
+    firing = {
+        "expr": 'count by (job) (ALERTS{alertstate="firing"})',
+        "eval_time": "25m",
+        "exp_samples": [{"labels": '{job="etcd"}', "value": 3}],
+    }
+    inputs = [{"series": name, "values": values} for name, values in series.items()]
+    test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [firing]}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+
+    done = subprocess.run(
+        [promtool, "test", "rules", tmp_path / "test.yml"], capture_output=True, text=True, check=False
+    )
+
+    assert done.returncode == 0, done.stdout + done.stderr
