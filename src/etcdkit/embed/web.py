@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 
 from starlette.routing import BaseRoute
 
-from etcdkit.api.gateway.mount import SOCKET_PREFIXES, gateway_routes
+from etcdkit.api.gateway.mount import SOCKET_PREFIXES, gateway_routes, note_ignored_name
 from etcdkit.api.ops.app import build_metrics_app, build_ops_app
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.v2.leader_since import LeaderSince
@@ -81,6 +82,7 @@ def _build_client_app(
         origins=config.cors,
         hosts=config.host_whitelist,
         names_count=lambda: has_gateway and config.client_cert_auth and server.auth.is_enabled,
+        on_ignored_name=partial(note_ignored_name, api.gateway),
         more_routes=[
             *(gateway if has_gateway else ()),
             *v2_routes,

@@ -31,6 +31,7 @@ from etcdkit.api.gateway.origin import HttpOrigin
 from etcdkit.api.gateway.paths import Rpc, find_rpc
 from etcdkit.api.gateway.requests import RequestReader
 from etcdkit.api.gateway.status import error_body, http_status, stream_error_body
+from etcdkit.api.traffic.visit import FAILED
 from etcdkit.api.v3.local import LocalMethods, LocalStream
 from etcdkit.base.errors import (
     DEADLINE_EXCEEDED,
@@ -110,6 +111,7 @@ class JsonGateway:
         try:
             message = self._checked(encode_message(rpc.request, await reader.read_only(), self._is_v2))
         except JsonError as error:
+            self._methods.note_refusal(rpc.path, origin, FAILED, "invalid JSON")
             raise EtcdError(str(error), INVALID_ARGUMENT) from None
         if rpc.gives_stream:
             with await self._open(exchange, rpc, origin) as stream:
