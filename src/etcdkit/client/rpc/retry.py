@@ -7,6 +7,7 @@
     other INTERNAL                                no      no     yes     yes
     the member's own deadline or cancellation     no      yes    no      yes
     refused by a learner, with other endpoints    yes     yes    yes     yes
+    too many requests, while there is time        yes     yes    no      yes
     users or roles changed after the check        yes     yes    a few   a few
     token expired, with a user                    once    once   a few   a few
     refused for good: permission, password ...    no      no     no      no
@@ -37,6 +38,7 @@ from etcdkit.base.errors import (
     EtcdError,
     InvalidAuthToken,
     NotSupportedForLearner,
+    RequestTooManyRequests,
     UserEmpty,
 )
 from etcdkit.client.rpc.errors import CLOSED_REASON
@@ -53,6 +55,8 @@ WATCH_PAUSE_SECONDS: Final = 0.1
 KEEP_ALIVE_PAUSE_SECONDS: Final = 0.5
 # A member rounds the deadline of a call. If it reports one that is closer than this to the caller's, it is the same.
 SAME_DEADLINE_SECONDS: Final = 0.1
+# With less time left, the caller gets "too many requests" itself, and no timeout that hides the cause.
+LIMITED_SECONDS_MIN: Final = 1.0
 PAUSE_SECONDS: Final = 0.025
 PAUSE_JITTER_FRACTION: Final = 0.10
 # The pauses between attempts to connect. gRPC's grow to two minutes, which is too long for who holds a lease.
@@ -73,6 +77,8 @@ def may_retry(
         return False
     if error.text == AuthOldRevision.text or (is_from_learner(error) and endpoints > 1):
         return True
+    if error.text == RequestTooManyRequests.text:
+        return seconds_left > LIMITED_SECONDS_MIN
     if error.code == UNAVAILABLE:
         return repeatable or error.text in NEVER_SENT_TEXTS
     if error.code in (CANCELED, DEADLINE_EXCEEDED):

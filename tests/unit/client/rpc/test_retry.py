@@ -54,7 +54,7 @@ def test_a_keep_alive_goes_on_with_other_members_and_tokens() -> None:
         (etcd.NotSupportedForLearner(), "write read watch keep-alive"),
         (etcd.NotSupportedForLearner(code=etcd.FAILED_PRECONDITION), "write read watch keep-alive"),
         (etcd.AuthOldRevision(), "write read watch keep-alive"),
-        (etcd.RequestTooManyRequests(), "keep-alive"),
+        (etcd.RequestTooManyRequests(), "write read keep-alive"),
         (etcd.AuthFailed(), ""),
         (PermissionDenied(), ""),
     ],
