@@ -707,7 +707,8 @@ def peer_name(transport):
             # An IPv4 client on a dual-stack socket.
             return f"{address[0][7:]}:{address[1]}"
         return f"[{address[0]}]:{address[1]}" if ":" in address[0] else f"{address[0]}:{address[1]}"
-    return str(address or "@")
+    # The client chooses this name: with a colon, it could pass for the address of another client.
+    return str(address or "@").replace(":", "_")
 
 
 cdef int socket_fd(transport):
