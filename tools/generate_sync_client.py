@@ -3,7 +3,8 @@
 python tools/generate_sync_client.py            writes src/etcdkit/client/sync, and its part of client/rpc
 python tools/generate_sync_client.py --check    exit status 1 if it is out of date
 
-A line that only the synchronous form has is a comment in the source: `# sync: ...`.
+A line that only the synchronous form has is a comment in the source: `# sync: ...`. It lacks the lines from
+`# async only` to `# end`.
 """
 
 from __future__ import annotations
@@ -20,23 +21,23 @@ BY_HAND: Final = ("__init__.py", "runtime.py")
 # Of the thin client: the result and its source. Its pools and watches are written by hand.
 OF_RPC: Final = {
     "rpc/client.py": "rpc/aio.py",
+    "rpc/heartbeat.py": "rpc/aio_heartbeat.py",
     "rpc/hedging.py": "rpc/aio_hedging.py",
     "rpc/renewal.py": "rpc/aio_renewal.py",
     "rpc/services.py": "rpc/aio_services.py",
-    "sync/queue.py": "rpc/queue.py",
 }
 WORDS: Final = (
+    (r"(?s)^ *# async only\n.*?# end\n", ""),
+    (r"^(from typing import .*), overload  # async only$", r"\1"),
+    (r"^(from collections.abc import .*)Awaitable, ", r"\1"),
     (r"\bawait ", ""),
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\b__a(enter|exit|iter)__", r"__\1__"),
     (r"\baclosing\b", "closing"),
     (r"\bAsyncGenerator\b", "Generator"),
-    (r"\basyncio\.CancelledError\b", "KeyboardInterrupt"),
-    (r"^import asyncio\n", ""),
     # Modules of the thin client.
     (r"\brpc\.aio_(\w+)", r"rpc.\1"),
     (r"\brpc\.aio\b", "rpc.client"),
-    (r"\brpc\.queue\b", "sync.queue"),
     (r"\bclient\.aio\b", "client.sync"),
     (r"\bgrpc\.channel import\b", "grpc.blocking import"),
     (r"\bClient(Stream|Call)\b", r"Blocking\1"),

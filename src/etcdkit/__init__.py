@@ -91,6 +91,7 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.maintenance import AsyncMaintenance as AsyncMaintenance
     from etcdkit.client.aio.mirror import AsyncMirror as AsyncMirror
     from etcdkit.client.aio.registration import AsyncRegistration as AsyncRegistration
+    from etcdkit.client.aio.runtime import AsyncFlag as AsyncFlag
     from etcdkit.client.aio.semaphore import AsyncSemaphore as AsyncSemaphore
     from etcdkit.client.aio.semaphore import AsyncSlot as AsyncSlot
     from etcdkit.client.aio.stm import AsyncStm as AsyncStm
@@ -99,8 +100,12 @@ if TYPE_CHECKING:
     from etcdkit.client.errors import Closed as Closed
     from etcdkit.client.errors import Conflict as Conflict
     from etcdkit.client.errors import LeaseLost as LeaseLost
+    from etcdkit.client.errors import NotSent as NotSent
+    from etcdkit.client.errors import OutcomeUnknown as OutcomeUnknown
+    from etcdkit.client.errors import Restored as Restored
     from etcdkit.client.errors import Unreachable as Unreachable
     from etcdkit.client.operations import Condition as Condition
+    from etcdkit.client.operations import Field as Field
     from etcdkit.client.operations import Operation as Operation
     from etcdkit.client.operations import TxnResult as TxnResult
     from etcdkit.client.operations import create as create
@@ -112,6 +117,7 @@ if TYPE_CHECKING:
     from etcdkit.client.operations import put as put
     from etcdkit.client.operations import value as value
     from etcdkit.client.operations import version as version
+    from etcdkit.client.rpc.errors import InvalidEndpoint as InvalidEndpoint
     from etcdkit.client.sync.auth import Auth as Auth
     from etcdkit.client.sync.client import Client as Client
     from etcdkit.client.sync.cluster import Cluster as Cluster
@@ -124,6 +130,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.maintenance import Maintenance as Maintenance
     from etcdkit.client.sync.mirror import Mirror as Mirror
     from etcdkit.client.sync.registration import Registration as Registration
+    from etcdkit.client.sync.runtime import Flag as Flag
     from etcdkit.client.sync.semaphore import Semaphore as Semaphore
     from etcdkit.client.sync.semaphore import Slot as Slot
     from etcdkit.client.sync.stm import Stm as Stm
@@ -165,12 +172,14 @@ _NAMES = {
     "client.aio.maintenance": "AsyncMaintenance",
     "client.aio.mirror": "AsyncMirror",
     "client.aio.registration": "AsyncRegistration",
+    "client.aio.runtime": "AsyncFlag",
     "client.aio.semaphore": "AsyncSemaphore AsyncSlot",
     "client.aio.stm": "AsyncStm",
     "client.aio.txn": "AsyncTxn",
     "client.aio.watch": "AsyncWatch",
-    "client.errors": "Closed Conflict LeaseLost Unreachable",
-    "client.operations": "Condition Operation TxnResult create delete exists get missing mod put value version",
+    "client.errors": "Closed Conflict LeaseLost NotSent OutcomeUnknown Restored Unreachable",
+    "client.operations": "Condition Field Operation TxnResult create delete exists get missing mod put value version",
+    "client.rpc.errors": "InvalidEndpoint",
     "client.sync.auth": "Auth",
     "client.sync.client": "Client",
     "client.sync.cluster": "Cluster",
@@ -180,6 +189,7 @@ _NAMES = {
     "client.sync.maintenance": "Maintenance",
     "client.sync.mirror": "Mirror",
     "client.sync.registration": "Registration",
+    "client.sync.runtime": "Flag",
     "client.sync.semaphore": "Semaphore Slot",
     "client.sync.stm": "Stm",
     "client.sync.txn": "Txn",

@@ -9,7 +9,7 @@ import socket
 
 import pytest
 
-from etcdkit import AsyncClient, Client, Closed, Compacted, Conflict, LeaseLost, LeaseNotFound, Unreachable, delete, put
+from etcdkit import AsyncClient, Client, Compacted, Conflict, LeaseLost, LeaseNotFound, Unreachable, delete, put
 from etcdkit.client.rpc import method
 from etcdkit.testing import EtcdServer
 from tests.client_halves import (
@@ -561,7 +561,7 @@ async def test_a_mirror_calls_back_with_whole_transactions(client, caplog):
         ([("c/a", "0"), ("c/b", None)], {"a": "1", "b": "1"}),
         ([("c/a", "1"), ("c/b", "1")], {"b": "2"}),
     ]
-    assert mirror.snapshot().keys() == {"b"} and isinstance(mirror.error, Closed)
+    assert mirror.snapshot().keys() == {"b"} and mirror.error is None
 
 
 def test_no_reader_sees_a_mirror_in_the_middle_of_a_transaction(other, monkeypatch):

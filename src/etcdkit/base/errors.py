@@ -58,6 +58,7 @@ class EtcdError(Exception):
     code: int = UNKNOWN
     text: str = "etcdserver: unknown error"
     reason: str = ""  # for people, set by clients: what happened at which endpoint
+    is_unsent: bool = False  # set by clients: the request has certainly reached no member
 
     def __init__(self, text: str | None = None, code: int | None = None) -> None:
         super().__init__(text if text is not None else self.text)

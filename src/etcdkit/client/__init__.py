@@ -1,6 +1,6 @@
 """The Python client of etcd, synchronous and asynchronous: `from etcdkit import Client`, `AsyncClient`.
 
-values, operations, space, options, errors    shared by both halves, as are deadlines and log
+values, operations, space, options, errors    shared by both halves, as are writes, deadlines and log
 aio                                           the asynchronous half, by hand
 sync                                          the synchronous half, generated from it
 rpc                                           the thin client below: single requests with protobuf messages

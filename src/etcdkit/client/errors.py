@@ -4,17 +4,33 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, EtcdError
+from etcdkit.base.errors import ABORTED, CANCELED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, Compacted, EtcdError
 from etcdkit.client.rpc.errors import CANCELED_TEXT, DEADLINE_TEXT, RPC_PREFIX
 
 _UNCLEAR_TEXTS: Final = (DEADLINE_TEXT, CANCELED_TEXT, RPC_PREFIX, "latest balancer error", "connection error")
 
 
 class Unreachable(EtcdError):
-    """No member could be reached, or none answered in time. A write may have been carried out nevertheless."""
+    """No member could be reached, or none answered in time. A request raises one of the two subclasses."""
 
     code = UNAVAILABLE
     text = "no member could be reached"
+
+
+class NotSent(Unreachable):
+    """No write has reached a member, so nothing was changed: the call may be repeated. Reads raise it, too."""
+
+    is_unsent = True
+
+
+class OutcomeUnknown(Unreachable):
+    """A write was sent, and no answer came. It may have been carried out, or may still be."""
+
+
+class Restored(Compacted):
+    """A watch has found its cluster at an older revision, or with another id. `revision` is the present one."""
+
+    text = "the cluster was restored from a backup, or replaced: read the keys again, and watch from there on"
 
 
 class LeaseLost(EtcdError):
@@ -38,8 +54,19 @@ class Conflict(EtcdError):
     text = "the keys were changed by others at each attempt"
 
 
-def explain(error: EtcdError) -> EtcdError:
+def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
     """Return an error that names endpoint and cause, instead of gRPC's words."""
-    if error.reason and error.text.startswith(_UNCLEAR_TEXTS):
-        return Unreachable(error.reason, error.code)
-    return error
+    if isinstance(error, Unreachable):
+        return error
+    is_broken_off = error.code in (UNAVAILABLE, INTERNAL) and error.text.startswith(RPC_PREFIX)
+    if not (is_broken_off or (error.reason and error.text.startswith(_UNCLEAR_TEXTS))):
+        return error
+    cause = error.reason or error.text
+    if is_write and not error.is_unsent:
+        return OutcomeUnknown(f"{cause}; the write may have been carried out", error.code)
+    return NotSent(cause, error.code)
+
+
+def is_transient(error: EtcdError) -> bool:
+    """Return whether a read or a watch may succeed later, without anything being changed."""
+    return error.code in (UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL) and not isinstance(error, LeaseLost)

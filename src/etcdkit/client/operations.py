@@ -6,10 +6,10 @@ client.txn().when(mod("a") == 7, missing("b")).then(put("b", "1")).otherwise(get
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from etcdkit.client.rpc import request as build
-from etcdkit.client.space import Space, Text, to_bytes
+from etcdkit.client.space import Space, Text, to_bytes, to_number
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -25,6 +25,10 @@ class Condition:
     def __init__(self, compared: Field, sign: str, operand: int | Text) -> None:
         self._field = compared
         self._sign = sign
+        is_text = isinstance(operand, str | bytes)
+        if is_text != (compared.target == "value") or isinstance(operand, bool) or operand is None:
+            wanted = "text or bytes" if compared.target == "value" else "an integer"
+            raise TypeError(f"{compared.target}() is compared with {wanted}, not {type(operand).__name__}")
         self._operand = to_bytes(operand) if isinstance(operand, str) else operand
 
     def build(self, space: Space) -> rpc.Compare:
@@ -143,11 +147,11 @@ class Put:
 
     def __init__(self, key: Text, written: Text, lease: int) -> None:
         self._key = key
-        self._value = written
+        self._value = to_bytes(written)
         self._lease = lease
 
     def build(self, space: Space) -> rpc.PutRequest:
-        return rpc.PutRequest(key=space.key(self._key), value=to_bytes(self._value), lease=self._lease)
+        return rpc.PutRequest(key=space.key(self._key), value=self._value, lease=self._lease)
 
     def read(self, answer: rpc.ResponseOp, space: Space) -> None:
         return None
@@ -215,9 +219,21 @@ def delete(key: Text | None = None, *, prefix: Text | None = None) -> Operation:
     return Delete(key, prefix)
 
 
+class _NotBegun(int):
+    """The id of a lease before its block. It is 0, but no write takes it: the key would never expire."""
+
+
+NOT_BEGUN: Final[int] = _NotBegun()
+
+
 def lease_id(lease: Lease | AsyncLease | int) -> int:
     """Return the id of a lease that a caller gave as an object or as its id."""
-    return lease if isinstance(lease, int) else lease.id
+    number = to_number(getattr(lease, "id", lease), "the id of a lease")  # type: ignore[arg-type]
+    if number is NOT_BEGUN:
+        raise RuntimeError(
+            "the lease has not begun: use it in the block of client.lease(ttl), or take client.grant_lease(ttl)"
+        )
+    return number
 
 
 @dataclass(slots=True)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.go_text import TRUE_TEXTS
+from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.transport.grpc.keepalive import Keepalive
 
@@ -24,6 +25,8 @@ DIAL_SECONDS: Final = 20.0
 # A member that is silent for so long is pinged; without an answer the client goes on at another one.
 PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
+# A call that may be repeated goes to a second member after so long, however long its timeout is.
+PATIENCE_SECONDS: Final = 1.5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,7 +45,9 @@ class Options:
     space: Space
     timeout: float | None
 
-    def connect(self, make: Callable[..., RpcClients], endpoints: tuple[str, ...] = ()) -> RpcClients:
+    def connect(
+        self, make: Callable[..., RpcClients], endpoints: tuple[str, ...] = (), login: object = None
+    ) -> RpcClients:
         """Return an RpcClient or an AsyncRpcClient for these endpoints, or for all."""
         return make(
             endpoints or self.endpoints,
@@ -52,6 +57,8 @@ class Options:
             keepalive=Keepalive(PING_SECONDS, PING_ANSWER_SECONDS),
             user=self.user,
             password=self.password,
+            login=None if endpoints else login,  # those endpoints may belong to another cluster
+            patience_seconds=PATIENCE_SECONDS,
         )
 
 
@@ -65,6 +72,7 @@ def make_options(
     key: str,
     namespace: Text,
     timeout: float | None,
+    key_password: Text | None = None,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
     """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
@@ -81,14 +89,19 @@ def make_options(
         is_insecure = variable("INSECURE_SKIP_TLS_VERIFY") in TRUE_TEXTS
     if isinstance(endpoints, str):
         endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
-    name, secret = to_bytes(user), to_bytes(password)
+    name, secret = to_bytes(user or b""), to_bytes(password or b"")
     if not secret:
         name, _, secret = name.partition(b":")
+    context = None
+    if ca or cert or is_insecure:
+        context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
+    if key and not cert and not all(Endpoint(each).uses_tls(context is not None) for each in endpoints if each):
+        raise ValueError("key is given without cert, so the connection would have no TLS")
     return Options(
         endpoints=tuple(endpoint for endpoint in endpoints if endpoint),
         user=name,
         password=secret,
-        ssl_context=make_ssl_context(ca, cert, key, is_insecure=is_insecure) if ca or cert or is_insecure else None,
+        ssl_context=context,
         ca=ca,
         cert=cert,
         key=key,
@@ -98,16 +111,13 @@ def make_options(
     )
 
 
-def make_ssl_context(ca: str, cert: str, key: str, *, is_insecure: bool) -> ssl.SSLContext:
+def make_ssl_context(
+    ca: str, cert: str, key: str, *, is_insecure: bool, key_password: Text | None = None
+) -> ssl.SSLContext:
     """Return the TLS settings for files in PEM format. Raise OSError if one cannot be read."""
-    import ssl
-
     from etcdkit.client.tls import default_context, load_certificate
 
-    context = default_context(ca)
-    if is_insecure:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
+    context = default_context(ca, verify=not is_insecure)
     if cert:
-        load_certificate(context, cert, key)
+        load_certificate(context, cert, key, key_password)
     return context

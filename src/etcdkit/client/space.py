@@ -15,7 +15,18 @@ Text = str | bytes
 
 
 def to_bytes(text: Text) -> bytes:
-    return text.encode() if isinstance(text, str) else text
+    if isinstance(text, str):
+        return text.encode()
+    if not isinstance(text, bytes | bytearray | memoryview):  # protobuf would take None as an empty value
+        raise TypeError(f"a key or a value must be text or bytes, not {type(text).__name__}")
+    return bytes(text)
+
+
+def to_number(number: int, what: str) -> int:
+    """Refuse what protobuf would take for 0 or 1: None, and the bool that `delete` returns."""
+    if isinstance(number, bool) or not hasattr(number, "__index__"):
+        raise TypeError(f"{what} must be an integer, not {type(number).__name__}")
+    return number
 
 
 class Space:
@@ -37,7 +48,9 @@ class Space:
         """Return the range of a call that takes either a key or a prefix. Raise ValueError if it got none, or both."""
         if (key is None) == (prefix is None):
             raise ValueError("give either a key or a prefix")
-        return self.prefix(prefix) if key is None and prefix is not None else (self.key(key or b""), b"")
+        return (
+            self.prefix(prefix) if key is None and prefix is not None else (self.key(b"" if key is None else key), b"")
+        )
 
     def key_range(
         self, key: Text | None, range_end: Text, prefix: Text | None, from_key: Text | None

@@ -11,7 +11,7 @@ import pytest
 
 from etcdkit import AsyncClient, Client
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError, KeyNotFound
-from etcdkit.client.errors import Unreachable, explain
+from etcdkit.client.errors import NotSent, Unreachable, explain
 from etcdkit.client.rpc.errors import call_reason, client_error, dial_error, preface_error, wait_error
 
 
@@ -27,7 +27,7 @@ from etcdkit.client.rpc.errors import call_reason, client_error, dial_error, pre
 )
 def test_a_cause_is_told_with_its_endpoint(cause: Exception, text: str) -> None:
     explained = explain(client_error(wait_error(dial_error("a:1", "tcp", cause))))
-    assert (type(explained), str(explained)) == (Unreachable, text)
+    assert (type(explained), str(explained)) == (NotSent, text)
 
 
 def test_a_server_that_is_no_etcd() -> None:

@@ -24,5 +24,5 @@ def test_an_operation_takes_a_lease_as_the_client_does() -> None:
     operations = put("a", "1", lease=lease), put("a", "1", lease=other), put("a", "1", lease=9)
     built = [operation.build(Space()) for operation in operations]
     assert built == [rpc.PutRequest(key=b"a", value=b"1", lease=number) for number in (7, 8, 9)]
-    with pytest.raises(AttributeError):
+    with pytest.raises(TypeError):
         put("a", "1", lease="7")  # type: ignore[arg-type]

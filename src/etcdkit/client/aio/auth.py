@@ -72,7 +72,7 @@ class AsyncAuth:
         ```
         """
         options = auth_pb2.UserAddOptions(no_password=not password)
-        request = rpc.AuthUserAddRequest(name=name.encode(), password=to_bytes(password), options=options)
+        request = rpc.AuthUserAddRequest(name=name.encode(), password=to_bytes(password or b""), options=options)
         await self._client.call(method.USER_ADD, request)
 
     async def delete_user(self, name: str) -> None:

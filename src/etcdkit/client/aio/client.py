@@ -10,18 +10,20 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, overload  # async only
 
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
-from etcdkit.client.aio.jobs import AsyncJobQueue
+from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.lock import AsyncElection, AsyncLock
+from etcdkit.client.aio.login import AsyncSharedLogin
 from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, sorted_range
@@ -32,14 +34,15 @@ from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.errors import explain
-from etcdkit.client.operations import lease_id
+from etcdkit.client.operations import Condition, delete, lease_id
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, KeyValue, Order
+from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -60,21 +63,34 @@ class AsyncClient:
         ca: str = "",
         cert: str = "",
         key: str = "",
+        key_password: Text | None = None,
         namespace: Text = "",
         timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
 
-        `ca`, `cert`, `key`: PEM files for TLS. `namespace` is put before all keys, and is not shown. `timeout`: seconds
-        for each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
+        `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
+        terminal or from standard input. `namespace` is put before all keys, and is not shown. `timeout`: seconds for
+        each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
         """
         options = make_options(
-            endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
+            endpoints,
+            user=user,
+            password=password,
+            ca=ca,
+            cert=cert,
+            key=key,
+            key_password=key_password,
+            namespace=namespace,
+            timeout=timeout,
         )
         self.options = options
         self.space = options.space
         self._connections = AsyncConnections(options)
+        self._login = self._connections.login = AsyncSharedLogin(self._connections)
+        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
+        self._closings = 0  # by this a wait notices `close` between two requests
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
@@ -94,7 +110,9 @@ class AsyncClient:
         await client.close()
         ```
         """
+        self._closings += 1
         await self._connections.close()
+        await self._login.close()
 
     # -- keys
 
@@ -110,6 +128,7 @@ class AsyncClient:
 
         `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
         """
+        revision = to_number(revision or 0, "revision")
         request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
         answer = await self.call(method.KV_RANGE, request, timeout=timeout)
         return self.space.kv(answer.kvs[0]) if answer.kvs else None
@@ -150,7 +169,7 @@ class AsyncClient:
         if bounds is None or limit == 0:
             return
         request.key, request.range_end = bounds
-        request.revision, request.keys_only = revision, keys_only
+        request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
         async for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
             for kv in answer.kvs:
                 yield self.space.kv(kv)
@@ -220,13 +239,20 @@ class AsyncClient:
 
         The key keeps its lease.
         """
+        if not hasattr(found, "mod_revision"):
+            raise TypeError(f"replace() takes a key that get() has returned, not {type(found).__name__}")
         request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
         # An answer without values may lack the lease: then the cluster must keep the one that it knows.
         request.ignore_lease = found.mod_revision > 0 and not found.lease
         return await self._put_if("mod", found.mod_revision, request, timeout)
 
     async def update(
-        self, key: Text, change: Callable[[KeyValue | None], AsyncOutcome[Text]], *, timeout: float | None = USE_DEFAULT
+        self,
+        key: Text,
+        change: Callable[[KeyValue | None], AsyncOutcome[Text]],
+        *,
+        when: Condition | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -236,11 +262,30 @@ class AsyncClient:
 
         If another client writes the key in between, `change` is called again, so it must have no other effects. The key
         keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
-        """
-        return await update_key(self, key, change, timeout)
 
+        With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
+        condition that does not hold raises Conflict.
+        """
+        return await update_key(self, key, change, when, timeout)
+
+    # async only
+    @overload
     async def transact(
-        self, work: Callable[[AsyncStm], AsyncOutcome[Value]], *, timeout: float | None = USE_DEFAULT
+        self, work: Callable[[AsyncStm], Awaitable[Value]], *, when: Condition | None = ..., timeout: float | None = ...
+    ) -> Value: ...
+
+    @overload
+    async def transact(
+        self, work: Callable[[AsyncStm], Value], *, when: Condition | None = ..., timeout: float | None = ...
+    ) -> Value: ...
+
+    # end
+    async def transact(
+        self,
+        work: Callable[[AsyncStm], AsyncOutcome[Value]],
+        *,
+        when: Condition | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
@@ -256,8 +301,9 @@ class AsyncClient:
 
         If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
         raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        `when` is as in `update`.
         """
-        return await run_transaction(self, work, timeout)
+        return await run_transaction(self, work, when, timeout)
 
     async def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
@@ -282,6 +328,20 @@ class AsyncClient:
         answer = await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted
 
+    async def remove(
+        self, key: Text | None = None, *, prefix: Text | None = None, timeout: float | None = USE_DEFAULT
+    ) -> int:
+        """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
+
+        ```python
+        revision = await client.remove("price")
+        ```
+
+        If there was nothing to delete, it is the present revision.
+        """
+        request = delete(key, prefix=prefix).build(self.space)
+        return (await self.call(method.KV_DELETE_RANGE, request, timeout=timeout)).header.revision
+
     def txn(self) -> AsyncTxn:
         """Begin a transaction.
 
@@ -301,7 +361,7 @@ class AsyncClient:
         await client.put("sessions/anna", "logged in", lease=session)
         ```
         """
-        return (await self.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl), timeout=timeout)).ID
+        return (await self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_number(ttl, "ttl")), timeout=timeout)).ID
 
     async def renew_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
@@ -337,7 +397,7 @@ class AsyncClient:
         if not isinstance(lease, int):
             lease.lost.set()
         with suppress(LeaseNotFound):
-            await self.call(method.LEASE_REVOKE, request, timeout=timeout)
+            await self.call(REVOKE, request, timeout=timeout)
 
     # -- what lasts
 
@@ -357,8 +417,8 @@ class AsyncClient:
         `previous`: events have the key as it was before.
         """
         first, end = self.space.key_or_prefix(key, prefix)
-        request = watch_request(first, range_end=end, start_revision=since, prev_kv=previous)
-        return AsyncWatch(self.open_watch(request), self.space)
+        request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
+        return AsyncWatch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: int = 10) -> AsyncLease:
         """Return a lease of so many seconds, which is renewed while its block runs.
@@ -468,7 +528,7 @@ class AsyncClient:
         try:
             return await self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:
-            raise explain(error) from None
+            raise explain(error, is_write=is_write(target)) from None
 
     async def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])

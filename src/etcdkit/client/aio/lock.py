@@ -6,42 +6,24 @@ They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Self
 
-from etcdkit.client.aio.hold import AsyncHold
+from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
 from etcdkit.client.aio.runtime import AsyncFlag, current_caller
 from etcdkit.client.aio.turns import AsyncTurns
-from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWaitingCalls
+from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWait
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.queue import Queue
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
-
-
-class AsyncLockHold(AsyncHold):
-    """The first place in the queue of a lock or an election."""
-
-    def __init__(self, client: AsyncClient, name: bytes, ttl: int, value: bytes) -> None:
-        super().__init__(client, ttl)
-        self._name = name
-        self._value = value
-        self._timeout: float | None = None
-
-    async def _take(self) -> tuple[bytes, int]:
-        queue = Queue(AsyncWaitingCalls(self._client, self._lease, self._timeout), self._name)
-        place = await queue.enter(self._lease.id, self._value)
-        if await queue.wait_turn(place) is None:
-            raise LeaseLost
-        return place.key, place.revision
 
 
 def wait_seconds(blocking: bool, timeout: float | None, default: float | None) -> float | None:
@@ -164,15 +146,14 @@ class AsyncLock:
         try:
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False
-            hold._timeout = seconds_until(deadline)
-            await hold._begin()
+            await hold._begin(seconds_until(deadline))
         except BaseException:
             self._turns.give()
             raise
         self._hold, self._is_locked = hold, True
 
-    def _new_hold(self) -> AsyncLockHold:
-        return AsyncLockHold(self._client, self._name, self._ttl, self._value)
+    def _new_hold(self) -> AsyncPlace:
+        return AsyncPlace(self._client, self._name, self._ttl, value=self._value)
 
     def _notice_fork(self) -> None:
         """A forked process is another client: it waits for its parent in the cluster."""
@@ -213,6 +194,7 @@ class AsyncElection:
     def __init__(self, client: AsyncClient, name: Text) -> None:
         self._client = client
         self._name = name
+        self._prefix = client.space.key(name) + b"/"
 
     def campaign(self, value: Text, *, ttl: int = 10, timeout: float | None = None) -> AsyncLeadership:
         """Return the leadership: its block begins when this candidate leads, and ends it.
@@ -232,11 +214,11 @@ class AsyncElection:
         print(leader.text if leader else "no leader")
         ```
         """
-        found = await self._queue().first()
-        return self._client.space.kv(found.kvs[0]) if found.kvs else None
+        _, places = await read_places(AsyncWait(self._client), self._prefix, 1)
+        return self._client.space.kv(places[0]) if places else None
 
     async def observe(self) -> AsyncIterator[KeyValue]:
-        """Yield who leads, and again after each change.
+        """Yield who leads, and again for each new leader or value. `follow` also tells that there is no leader.
 
         ```python
         election = client.election("leader")
@@ -246,9 +228,23 @@ class AsyncElection:
                 break
         ```
         """
-        async with aclosing(self._queue().observe()) as leaders:
-            async for found in leaders:
-                yield self._client.space.kv(found.kvs[0])
+        async with aclosing(self.follow()) as leaders:
+            async for leader in leaders:
+                if leader is not None:
+                    yield leader
 
-    def _queue(self) -> Queue:
-        return Queue(AsyncWaitingCalls(self._client), self._client.space.key(self._name))
+    async def follow(self) -> AsyncGenerator[KeyValue | None, None]:
+        """Yield what `leader` would return, and again after each change.
+
+        ```python
+        async for leader in client.election("leader").follow():
+            print(leader.text if leader else "no leader")
+            break
+        ```
+        """
+        last: object = self  # neither a leader nor None
+        async with aclosing(follow_first(self._client, self._prefix)) as leaders:
+            async for leader in leaders:
+                if leader != last:
+                    yield leader
+                last = leader

@@ -2,7 +2,8 @@
 
 Rules
   * It shows only states that the cluster had: the changes of a transaction go in together.
-  * A watch cannot tell a quiet prefix from a cluster that is away. So after some silence one key is read.
+  * A watch cannot tell a quiet prefix from a cluster that is away. So the cluster is asked for its revision at
+    intervals. The mirror counts as current at the time of the last such question whose revision it has reached.
   * A cluster that comes back may have another history, from a backup, even at the same revisions. So the copy is
     compared with the cluster's keys at its revision before a new stream brings any change. If they differ, or after an
     error, all keys are read again, and `on_change` gets the difference as one step.
@@ -15,6 +16,7 @@ import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from contextlib import suppress
 from itertools import groupby
+from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
@@ -25,16 +27,18 @@ from etcdkit.client.errors import Closed, Unreachable, explain
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, KeyValue
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
 
-# After so much silence the cluster is asked whether it is there, and it has so long to answer.
-SILENCE_SECONDS: Final = 2.0
+# So often the cluster is asked for its revision, and it has so long to answer.
+PROBE_INTERVAL_SECONDS: Final = 1.5
 PROBE_SECONDS: Final = 3.0
+# `error` is set if the mirror is not known to have been current so lately.
+STALE_SECONDS: Final = 5.0
 # The pause after an error.
 RETRY_SECONDS: Final = 0.5
 # `wait` lets the watch bring a revision for so long before it asks the cluster, which costs a pass over all keys.
@@ -77,6 +81,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         self._following: AsyncBackground | None = None
         self._watcher: AsyncWatcher | None = None
         self._error: EtcdError | None = None
+        self._current_at = 0.0
         self._page_seconds = CATCH_UP_SECONDS
         self.revision = 0
 
@@ -89,6 +94,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
             revision, found = await self._client.read_all(self._prefix)
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
+            self._current_at = monotonic()
             self._start()
         except BaseException:
             self._in_block.release()
@@ -96,6 +102,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
+        error = self._error or self._find_staleness()
         following, self._following = self._following, None
         if following is None:
             return
@@ -104,14 +111,14 @@ class AsyncMirror(Mapping[str, KeyValue]):
         try:
             await following.stop(self._close_watch)
         finally:
-            self._note(Closed(ENDED_TEXT))
+            self._note(error)
             self._in_block.release()
 
     # -- reading
 
-    def __getitem__(self, name: str) -> KeyValue:
+    def __getitem__(self, name: Text) -> KeyValue:
         with self._reading():
-            return self._found[name]
+            return self._found[name.decode(errors="surrogateescape") if isinstance(name, bytes) else name]
 
     def __iter__(self) -> Iterator[str]:
         with self._reading():
@@ -151,10 +158,21 @@ class AsyncMirror(Mapping[str, KeyValue]):
 
     @property
     def error(self) -> EtcdError | None:
-        """Why it is not kept current now."""
+        """Why it is not current now; after its block, why it was not at the end."""
         with suppress(RuntimeError):  # it has not begun, or has no event loop to go on in
             self._reading()
-        return self._error
+        return self._error or self._find_staleness()
+
+    @error.setter
+    def error(self, error: EtcdError | None) -> None:
+        self._error = error
+
+    def _find_staleness(self) -> EtcdError | None:
+        if self._following is None or monotonic() < self._current_at + STALE_SECONDS:
+            return None
+        return Unreachable(
+            f"the mirror is more than {STALE_SECONDS:.0f} s behind: a member hangs, or on_change is slow"
+        )
 
     async def wait(self, revision: int, timeout: float | None = None) -> None:
         """Return when all changes up to `revision` are in it. Raise TimeoutError after so many seconds, and Closed.
@@ -165,6 +183,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
             assert config["timeout"].text == "60"
         ```
         """
+        to_number(revision, "the revision (that of a deletion comes from client.remove)")
         deadline = deadline_after(timeout)
         pause = ASK_SECONDS_FIRST
         while True:
@@ -225,6 +244,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
     def _open_watch(self) -> AsyncWatcher:
         first, end = self._client.space.prefix(self._prefix)
         self._watcher = self._client.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
+        self._watcher.state.supervise(resumes=True)
         return self._watcher
 
     def _close_watch(self) -> None:
@@ -267,28 +287,48 @@ class AsyncMirror(Mapping[str, KeyValue]):
         streams = watcher.state.streams
         if not watcher.state.canceled:
             await self._check_history()
-        while not stopping.is_set():
-            try:
-                response = await read_watch(watcher, SILENCE_SECONDS)
-            except TimeoutError:
-                if await self._has_gone_back() or watcher.state.streams != streams:
+        asked_at = self._current_at
+        goal: tuple[int, float] | None = (
+            None  # a revision that the mirror has yet to reach, and when the cluster had it
+        )
+        progress = 0
+        while not stopping.is_set() and watcher.state.streams == streams:
+            if goal is not None and max(self.revision, progress) >= goal[0]:
+                self._current_at, goal = goal[1], None
+            if monotonic() >= asked_at + PROBE_INTERVAL_SECONDS:
+                asked_at = monotonic()
+                if (newest := await self._probe(watcher, is_overdue=goal is not None)) is None:
                     return None
+                goal = goal or (newest, asked_at)
+                if self.revision >= newest:
+                    self._current_at, goal = asked_at, None
+            try:
+                response = await read_watch(
+                    watcher, max(asked_at + PROBE_INTERVAL_SECONDS - monotonic(), ASK_SECONDS_FIRST)
+                )
+            except TimeoutError:
                 continue
             if response is None or (watcher.state.streams != streams and not response.canceled):
                 return None
             if response.canceled:
                 return cancel_error(response)
+            progress = progress if response.events else response.header.revision
             events = map(self._client.space.event, response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 await self._take(list(changes), revision, stopping)
         return None
 
-    async def _has_gone_back(self) -> bool:
-        """Ask the cluster for its revision. Raise EtcdError if it does not answer."""
+    async def _probe(self, watcher: AsyncWatcher, *, is_overdue: bool) -> int | None:
+        """Return the cluster's revision, or None if it has gone back. Raise EtcdError if it does not answer."""
         known = self.revision
         request = range_request(self._client.space.prefix(self._prefix)[0], count_only=True)
-        answer = await self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)
-        return answer.header.revision < known
+        newest = (await self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
+        if newest > known and is_overdue:  # etcd's gRPC proxy does not answer progress requests
+            await self._skip_quiet_revisions(PROBE_SECONDS)
+        elif newest > known and watcher.state.is_open:
+            with suppress(EtcdError):  # the next read notices it
+                await watcher.request_progress()
+        return newest if newest >= known else None
 
     async def _check_history(self) -> None:
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
@@ -307,7 +347,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         if stopping.is_set():
             return
         with self._guard:
-            self._found, self.revision = now, revision
+            self._found, self.revision, self._current_at = now, revision, monotonic()
         self._note(None)
         gone = (kv for name, kv in own.items() if name not in now)
         await self._tell(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
@@ -20,14 +22,13 @@ if TYPE_CHECKING:
 class AsyncRegistrationHold(AsyncHold):
     """The key with one lease."""
 
-    def __init__(self, client: AsyncClient, name: bytes, value: bytes, ttl: int, timeout: float) -> None:
+    def __init__(self, client: AsyncClient, name: bytes, value: bytes, ttl: int) -> None:
         super().__init__(client, ttl)
         self._name = name
         self._value = value
-        self._timeout = self._lease._grant_timeout = timeout
 
-    async def _take(self) -> tuple[bytes, int]:
-        revision = await self._client.put(self._name, self._value, lease=self._lease, timeout=self._timeout)
+    async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
+        revision = await self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
         return self._client.space.key(self._name), revision
 
 
@@ -61,7 +62,7 @@ class AsyncRegistration:
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the registration is in a block already: enter it only once at a time")
         try:
-            self._hold = await self._register(USE_DEFAULT)
+            self._hold = await self._register(None)
             self._keeping = AsyncBackground(self._keep, f"registration {self._key!r}")
         except BaseException:
             self._in_block.release()
@@ -80,13 +81,29 @@ class AsyncRegistration:
             if hold is not None:
                 await hold._end()
 
+    async def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
+        """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
+
+        ```python
+        async with client.register("services/web/a", "starting") as registration:
+            await registration.update("10.0.0.7:8080")
+        ```
+        """
+        self._value = to_bytes(value)
+        if (hold := self._hold) is None:
+            raise RuntimeError("the registration has not begun: update it in the block of client.register()")
+        with suppress(LeaseNotFound):
+            await self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            return
+        hold.lost.set()
+
     def _wake(self) -> None:
         if self._hold is not None:
             self._hold.lost.set()
 
-    async def _register(self, timeout: float) -> AsyncRegistrationHold:
-        hold = AsyncRegistrationHold(self._client, self._key, self._value, self._ttl, timeout)
-        await hold._begin()
+    async def _register(self, timeout: float | None) -> AsyncRegistrationHold:
+        hold = AsyncRegistrationHold(self._client, self._key, self._value, self._ttl)
+        await hold._begin(timeout)
         return hold
 
     async def _keep(self, stopping: AsyncFlag) -> None:
@@ -103,6 +120,8 @@ class AsyncRegistration:
             if not stopping.is_set():
                 self._hold = new
                 LOG.info("%r is registered again", self._key)
+                if new._value != self._value:  # `update` was called meanwhile
+                    new.lost.set()
             if stopping.is_set():  # the block has ended meanwhile, and may not have seen the new one
                 await new._end()
             await old._end()  # only now: if its lease still lived, the key was never missing

@@ -15,7 +15,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, BinaryIO, Literal, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
-from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
 
 if TYPE_CHECKING:
     from etcdkit.client.options import Options
@@ -35,6 +35,7 @@ class AsyncConnections:
 
     def __init__(self, options: Options) -> None:
         self._options = options
+        self.login: AsyncLogin | None = None  # for all of them
         self._clients: WeakKeyDictionary[asyncio.AbstractEventLoop, Clients] = WeakKeyDictionary()
         self._last: tuple[weakref.ref[asyncio.AbstractEventLoop], AsyncRpcClient] | None = None  # with all endpoints
 
@@ -55,7 +56,7 @@ class AsyncConnections:
             clients = self._clients[loop] = {}
         client = clients.get(endpoints)
         if client is None:
-            client = clients[endpoints] = self._options.connect(AsyncRpcClient, endpoints)
+            client = clients[endpoints] = self._options.connect(AsyncRpcClient, endpoints, self.login)
         if not endpoints:
             self._last = weakref.ref(loop), client
         return client
@@ -168,7 +169,7 @@ class AsyncBackground:
     def is_caller(self) -> bool:
         return current_caller() is self._task
 
-    async def stop(self, wake: Callable[[], None] | None = None) -> None:
+    async def stop(self, wake: Callable[[], None] | None = None, seconds: float | None = None) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
         if self.home.is_forked:
             return  # a forked process has no part in its parent's work
@@ -178,7 +179,7 @@ class AsyncBackground:
         if not self.is_caller:
             self.home.call(self._task.cancel)
             if self.home.is_here:
-                await asyncio.wait({self._task})
+                await asyncio.wait({self._task}, timeout=seconds)
 
 
 def _find_loop() -> asyncio.AbstractEventLoop | None:
@@ -201,6 +202,11 @@ def current_caller() -> object:
     return asyncio.current_task()
 
 
+def current_home() -> object:
+    """Return a value that is equal for all callers that can wait for the same background work."""
+    return os.getpid(), _find_loop()
+
+
 async def resolve(outcome: AsyncOutcome[Value]) -> Value:
     """Return the result of a user's function, which may be a coroutine function."""
     return await outcome if isinstance(outcome, Awaitable) else outcome
@@ -208,10 +214,15 @@ async def resolve(outcome: AsyncOutcome[Value]) -> Value:
 
 async def shielded(work: Callable[[], Coroutine[None, None, None]]) -> None:
     """Run clean-up work to its end, also if the caller is cancelled. anyio cancels each `await` of an ending block."""
+    await asyncio.shield(detach(work))
+
+
+def detach(work: Callable[[], Coroutine[None, None, None]]) -> asyncio.Task[None]:
+    """Start clean-up work for which the caller need not wait. It ends with the event loop."""
     task = asyncio.create_task(work())
     _SHIELDED.add(task)
     task.add_done_callback(_SHIELDED.discard)
-    await asyncio.shield(task)
+    return task
 
 
 async def sleep(seconds: float) -> None:

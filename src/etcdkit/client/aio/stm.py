@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import Compacted
 from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
 from etcdkit.client.deadlines import deadline_after, seconds_until
-from etcdkit.client.errors import Conflict
-from etcdkit.client.operations import delete, lease_id, mod, put
+from etcdkit.client.errors import Conflict, LeaseLost
+from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
@@ -59,10 +59,12 @@ class AsyncAttempts:
 class AsyncStm:
     """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
 
-    def __init__(self, client: AsyncClient, attempts: AsyncAttempts) -> None:
+    def __init__(self, client: AsyncClient, attempts: AsyncAttempts, when: Condition | None) -> None:
         self._client = client
         self._attempts = attempts
+        self._fence = () if when is None else (when,)
         self._revision = 0
+        self._written_at = 0  # the revision of the commit
         self._read: dict[bytes, KeyValue | None] = {}
         self._written: dict[bytes, KeyValue | None] = {}  # None: deleted
         self._is_compacted = False  # a read has failed because `_revision` is removed
@@ -91,15 +93,18 @@ class AsyncStm:
                 self._read[name] = self._client.space.kv(answer.kvs[0]) if answer.kvs else None
         return self._read[name]
 
-    def put(self, key: Text, value: Text, *, lease: AsyncLease | int = 0) -> None:
-        """Write a key at the end.
+    def put(self, key: Text, value: Text, *, lease: AsyncLease | int | None = None) -> None:
+        """Write a key at the end. If it was read before, it keeps its lease, unless `lease` is given; 0 is none.
 
         ```python
         await client.transact(lambda stm: stm.put("price", "12"))
         ```
         """
         name = self._name(key)
-        self._written[name] = KeyValue(name, _checked(value), 0, 0, 0, lease_id(lease))
+        if lease is None:
+            old = self._written.get(name, self._read.get(name))
+            lease = old.lease if old else 0
+        self._written[name] = KeyValue(name, to_bytes(value), 0, 0, 0, lease_id(lease))
 
     def delete(self, key: Text) -> None:
         """Delete a key at the end.
@@ -116,27 +121,28 @@ class AsyncStm:
         return to_bytes(key)
 
     async def _commit(self) -> bool:
-        if not self._written:
-            return True
-        txn = self._client.txn()
-        txn.when(*(mod(key) == (found.mod_revision if found else 0) for key, found in self._read.items()))
-        txn.then(*(put(key, kv.value, lease=kv.lease) if kv else delete(key) for key, kv in self._written.items()))
-        return (await txn.commit(timeout=self._attempts.timeout)).succeeded
-
-
-def _checked(value: Text) -> bytes:
-    if not isinstance(value, str | bytes):  # protobuf would take None as an empty value
-        raise TypeError(f"the new value must be text or bytes, not {type(value).__name__}")
-    return to_bytes(value)
+        """Return False after a conflict. Raise if the caller's own condition does not hold."""
+        if self._written:
+            txn = self._client.txn().when(*self._fence)
+            txn.when(*(mod(key) == (found.mod_revision if found else 0) for key, found in self._read.items()))
+            txn.then(*(put(key, kv.value, lease=kv.lease) if kv else delete(key) for key, kv in self._written.items()))
+            if result := await txn.commit(timeout=self._attempts.timeout):
+                self._written_at = result.revision
+                return True
+        if self._fence and not await self._client.txn().when(*self._fence).commit(timeout=self._attempts.timeout):
+            if isinstance(self._fence[0], IsHeld):
+                raise LeaseLost("it is not held any more: nothing was written")
+            raise Conflict("the condition does not hold: nothing was written")
+        return not self._written
 
 
 async def run_transaction(
-    client: AsyncClient, work: Callable[[AsyncStm], AsyncOutcome[Value]], timeout: float | None
+    client: AsyncClient, work: Callable[[AsyncStm], AsyncOutcome[Value]], when: Condition | None, timeout: float | None
 ) -> Value:
     """See `AsyncClient.transact`."""
     attempts = AsyncAttempts(timeout)
     while True:
-        stm = AsyncStm(client, attempts)
+        stm = AsyncStm(client, attempts, when)
         try:
             result: Value = await resolve(work(stm))
             if not stm._is_compacted and await stm._commit():
@@ -150,16 +156,22 @@ async def run_transaction(
 
 
 async def update_key(
-    client: AsyncClient, key: Text, change: Callable[[KeyValue | None], AsyncOutcome[Text]], timeout: float | None
+    client: AsyncClient,
+    key: Text,
+    change: Callable[[KeyValue | None], AsyncOutcome[Text]],
+    when: Condition | None,
+    timeout: float | None,
 ) -> KeyValue:
     """See `AsyncClient.update`."""
-    attempts = AsyncAttempts(timeout)
-    while True:
-        old = await client.get(key, timeout=attempts.timeout)
-        value = _checked(await resolve(change(old)))
-        if old is None:
-            if revision := await client.put_new(key, value, timeout=attempts.timeout):
-                return KeyValue(to_bytes(key), value, revision, revision, 1, 0)
-        elif revision := await client.replace(old, value, timeout=attempts.timeout):
-            return old._replace(value=value, mod_revision=revision, version=old.version + 1)
-        await attempts.pause()
+
+    async def work(stm: AsyncStm) -> tuple[AsyncStm, KeyValue | None, bytes]:
+        old = await stm.get(key)
+        value = to_bytes(await resolve(change(old)))
+        stm.put(key, value)
+        return stm, old, value
+
+    done: tuple[AsyncStm, KeyValue | None, bytes] = await run_transaction(client, work, when, timeout)
+    stm, old, value = done
+    if old is None:
+        return KeyValue(to_bytes(key), value, stm._written_at, stm._written_at, 1, 0)
+    return old._replace(value=value, mod_revision=stm._written_at, version=old.version + 1)

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc import errors, method, retry
-from etcdkit.client.rpc.watch_state import WatchState
+from etcdkit.client.rpc.aio_heartbeat import AsyncHeartbeat
+from etcdkit.client.rpc.watch_state import PROGRESS_REQUEST, WatchState
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -29,11 +30,10 @@ class AsyncWatcher:
         self._client = client
         self._pid = os.getpid()
         self._state = WatchState(request)
-        self._opening = asyncio.Lock()
-        self._opening_limit: asyncio.Timeout | None = None  # with it, `close` ends an attempt to open the stream
+        self._opening: asyncio.Task[ClientStream] | None = None  # outlasts a read that is cancelled
         self._stream: ClientStream | None = None
         self._kept: rpc.WatchResponse | None = None  # read by `start`
-        self._refusals = 0  # of tokens, in a row
+        self._heartbeat: AsyncHeartbeat | None = None  # of `_stream`
         self._loop = asyncio.get_running_loop()
 
     @property
@@ -61,30 +61,39 @@ class AsyncWatcher:
         """Read one response; return it if it is for the user. After a lost stream, pause and return None."""
         try:
             stream = await self._open(deadline)
-            if deadline is None:
+            if self._heartbeat is not None:
+                message = await self._heartbeat.read(deadline)
+            elif deadline is None:
                 message = await stream.read()
             else:
                 async with asyncio.timeout(deadline - time.monotonic()):
                     message = await stream.read()
             if message is None:
                 raise EtcdError("the server ended the watch stream", UNAVAILABLE)
+            response = rpc.WatchResponse.FromString(message)
+            if self._client.has_user:
+                self._state.check_token(response)
         except EtcdError as error:
-            lost, self._stream = self._stream, None
+            lost, self._stream, was_open = self._stream, None, self._state.is_open
+            if lost is not None:
+                lost.cancel()
             if self._state.canceled:
                 return None
-            self._refusals += retry.is_stale_token(error)
-            if not retry.may_resume(error, failures=self._refusals, endpoints=len(self._client.endpoints)):
+            if not self._state.note_loss(error, had_stream=lost is not None, endpoints=len(self._client.endpoints)):
                 raise errors.client_error(error) from None
             self._client.note_lost(lost, method.WATCH_PATH, error)
+            if was_open and not self._state.resumes:
+                raise errors.client_error(error) from None
             await asyncio.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
-        self._refusals = 0
-        return self._state.take(rpc.WatchResponse.FromString(message))
+        if response.created and not response.canceled:
+            self._client.note_accepted(stream)
+        return self._state.take(response)
 
     async def request_progress(self) -> None:
         """Ask the server for the watch's revision; the answer is a response without events."""
         stream = await self._open()
-        await stream.write(rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString())
+        await stream.write(PROGRESS_REQUEST)
 
     def close(self) -> None:
         """End the watch; a task that reads it gets None. A forked process leaves that of its parent alone."""
@@ -93,9 +102,8 @@ class AsyncWatcher:
         self._state.canceled = True
         if self._stream is not None:
             self._stream.cancel()
-        limit, self._opening_limit = self._opening_limit, None
-        if limit is not None:
-            limit.reschedule(self._loop.time())
+        if self._opening is not None:
+            self._opening.cancel()
 
     async def __aiter__(self) -> AsyncIterator[rpc.WatchResponse]:
         while (response := await self.read()) is not None:
@@ -103,21 +111,26 @@ class AsyncWatcher:
 
     async def _open(self, deadline: float | None = None) -> ClientStream:
         """Return the stream; open it if there is none. Raise EtcdError."""
-        async with self._opening:
-            if self._stream is None:
-                try:
-                    async with asyncio.timeout(None) as self._opening_limit:
-                        self._stream = await self._open_new(deadline)
-                except TimeoutError:
-                    raise errors.closed_error() from None
-                finally:
-                    self._opening_limit = None
+        if self._stream is not None:
             return self._stream
+        if self._opening is None:
+            self._opening = asyncio.create_task(self._open_new(deadline))
+            self._opening.add_done_callback(self._end_opening)
+        opening = self._opening
+        await asyncio.wait({opening})
+        if opening.cancelled():
+            raise errors.closed_error()
+        return opening.result()
+
+    def _end_opening(self, opening: asyncio.Task[ClientStream]) -> None:
+        self._opening = None
+        if not opening.cancelled():
+            opening.exception()  # if no reader waits, the next one tries again
 
     async def _open_new(self, deadline: float | None) -> ClientStream:
         if self._state.canceled:
             raise errors.closed_error()
-        stream = await self._client.open_stream(method.WATCH_PATH, deadline)
+        stream = await self._client.open_stream(method.WATCH_PATH, deadline, renews_token=False)
         try:
             await stream.write(self._state.create_request().SerializeToString())
             if self._state.canceled:
@@ -125,6 +138,8 @@ class AsyncWatcher:
         except BaseException:  # for example a cancelled task
             stream.cancel()
             raise
+        self._stream = stream
+        self._heartbeat = AsyncHeartbeat(self._client, stream, self._state) if self._state.is_supervised else None
         return stream
 
     def __del__(self) -> None:

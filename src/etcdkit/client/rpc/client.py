@@ -10,7 +10,7 @@ Rules
     event loop, whose tasks may use it at the same time.
   * The first call connects. If all endpoints fail, the client waits, longer each time, until the call's deadline (for
     ever if it has none, as etcd's client does).
-  * With a user, the first call authenticates; an expired token is renewed once per call, and before each stream.
+  * With a user, the first call authenticates; an expired token is renewed once per call.
   * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
     timeout, such as a watch, waits for it for ever.
   * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
@@ -50,6 +50,8 @@ if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
 
 COMMAND_SECONDS_DEFAULT: Final = 5.0
+# A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
+LOGIN_PATIENCE_FACTOR: Final = 2
 
 Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
@@ -64,6 +66,19 @@ def stream_metadata(token: bytes, *, needs_leader: bool) -> list[tuple[bytes, by
     """Return the header fields of a streaming call; `needs_leader` makes the server end it if the leader is lost."""
     fields = call_metadata(token)
     return [*fields, (b"hasleader", b"true")] if needs_leader else fields
+
+
+class Login:
+    """The token of one client. None: not authenticated yet. b"": authentication is off, or no user was given."""
+
+    def __init__(self, token: bytes | None) -> None:
+        self.token = token
+
+    def renew(self, client: RpcClient, deadline: float | None) -> None:
+        """Get a token. Raise EtcdError."""
+        with client.pool.authenticating:
+            if self.token is None:
+                client.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
 
 
 class RpcClient:
@@ -84,9 +99,13 @@ class RpcClient:
         request_bytes_max: int | None = None,
         response_bytes_max: int | None = None,
         token: bytes = b"",
+        login: Login | None = None,
+        patience_seconds: float = inf,
     ) -> None:
         """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
-        `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user."""
+        `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user.
+        `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
+        sent to another member."""
         self.endpoints = [Endpoint(text) for text in endpoints]
         self.health = Health(self.endpoints)
         dialing = Dialing(
@@ -100,11 +119,13 @@ class RpcClient:
         self._command_timeout = command_timeout
         self._request_bytes_max = request_bytes_max
         self._user = user
+        self.has_user = bool(user)
         self._password = password
         self._report = report
-        # None: not authenticated yet. b"": the cluster has authentication off, or no user was given.
-        self._token: bytes | None = None if user else token
-        self._connection_of: WeakKeyDictionary[BlockingStream, Connection] = WeakKeyDictionary()
+        self.patience_seconds = patience_seconds
+        self._login = (login or Login(None)) if user else Login(token)
+        self._accepted: bytes | None = None  # the token of the last answer since the last new connection
+        self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
         self.cluster = Cluster(self)
@@ -130,35 +151,44 @@ class RpcClient:
         body = request.SerializeToString()
         attempts = 0
         renewed = False
+        is_unsent = True
         while True:
             try:
                 return target.answer.FromString(self._attempt(target, body, deadline))
             except EtcdError as error:
                 self.tell(attempts, error)
                 attempts += 1
+                is_unsent = is_unsent and retry.had_no_effect(error)
                 may_retry = self._may_retry(error, target.repeatable, attempts, deadline)
                 if self._user and target is not method.AUTH_AUTHENTICATE and retry.is_stale_token(error):
                     may_retry = may_retry or not renewed
                     renewed = True
-                    self._token = None
                 if not may_retry:
-                    raise errors.client_error(error) from None
+                    final = errors.client_error(error)
+                    final.is_unsent = is_unsent
+                    raise final from None
                 log_retry(target.path, error)
                 seconds = retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random())
                 self.pool.pause(seconds, deadline)
 
-    def open_stream(self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True) -> BlockingStream:
-        """Start a streaming call on the next endpoint, with a new token; raises the gRPC status unchanged.
+    def open_stream(
+        self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True, renews_token: bool = True
+    ) -> BlockingStream:
+        """Start a streaming call on the next endpoint; raises the gRPC status unchanged.
 
-        Streams that are started at the same time share the token.
+        Streams that are started at the same time share a new token. A caller that does without `renews_token` must pass
+        a refusal to `note_lost`, and open another stream.
         """
-        if self._user:
-            self._token = None
+        if self._user and renews_token:
+            self._login.token = None
         token = self._current_token(deadline)
-        connection = self._connected(deadline)
+        connection = self.connected(deadline)
         stream = connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
-        self._connection_of[stream] = connection
+        self._streams[stream] = connection, token
         return stream
+
+    def connection_of(self, stream: BlockingStream) -> Connection:
+        return self._streams[stream][0]
 
     def read_stream(
         self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
@@ -189,9 +219,9 @@ class RpcClient:
         """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
         request = rpc.AuthenticateRequest(name=self._user, password=self._password)
         try:
-            self._token = (self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
+            self._login.token = (self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
         except AuthNotEnabled:
-            self._token = b""
+            self._login.token = b""
 
     def close(self) -> None:
         """Close all connections."""
@@ -227,8 +257,21 @@ class RpcClient:
     def note_lost(self, stream: BlockingStream | None, path: bytes, error: EtcdError) -> None:
         """A stream has failed, or could not be opened, and another one follows."""
         if stream is not None:
-            self.note_failure(self._connection_of[stream], error)
+            connection, token = self._streams[stream]
+            self.note_failure(connection, error)
+            self._doubt_token(token, error)
         log_retry(path, error)
+
+    def note_accepted(self, stream: BlockingStream) -> None:
+        """The member has accepted the token of a stream."""
+        self._accepted = self._streams[stream][1]
+
+    def _doubt_token(self, token: bytes, error: EtcdError) -> None:
+        """Forget a token that was refused, unless another caller has replaced it already."""
+        # Go's etcd lets a call wait until its log has the index in the token. After a restore that may take for ever.
+        is_suspect = error.code == DEADLINE_EXCEEDED and token not in (b"", self._accepted)
+        if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
+            self._login.token = None
 
     def _may_retry(self, error: EtcdError, repeatable: bool, attempts: int, deadline: float | None) -> bool:
         left = inf if deadline is None else deadline - monotonic()
@@ -239,37 +282,50 @@ class RpcClient:
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
-        token = b"" if target is method.AUTH_AUTHENTICATE else self._token
-        metadata = call_metadata(self._current_token(deadline) if token is None else token)
-        connection = self._connected(deadline)
-        remaining = None if deadline is None else deadline - monotonic()
+        is_login = target is method.AUTH_AUTHENTICATE
+        token = b"" if is_login else self._login.token
         try:
-            if not target.is_hedged or remaining is None or (endpoints := len(self.health.endpoints)) == 1:
+            if token is None:
+                token = self._current_token(deadline)
+            connection = self.connected(deadline)
+        except EtcdError as error:
+            error.is_unsent = True
+            raise
+        metadata = call_metadata(token)
+        remaining = None if deadline is None else deadline - monotonic()
+        patience = inf
+        if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
+            most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
+            patience = most if remaining is None else min(most, remaining / endpoints)
+        try:
+            if patience == inf:
                 answer: bytes | None = connection.channel.unary(target.path, body, remaining, metadata)
             else:
-                patience = remaining / endpoints
                 call = connection.channel.begin(target.path, body, deadline, metadata)
                 answer = unary_result(call.stream) if call.wait(monotonic() + patience) else None
         except EtcdError as error:
             self.note_failure(connection, error)
+            self._doubt_token(token, error)
             raise
         if answer is None:
             from etcdkit.client.rpc.hedging import HedgedRead
 
-            assert deadline is not None
             read = HedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
-            return read.finish(connection, call)
+            try:
+                return read.finish(connection, call)
+            except EtcdError as error:
+                self._doubt_token(token, error)
+                raise
         self.health.note_success(connection.place)
+        self._accepted = token
         return answer
 
     def _current_token(self, deadline: float | None) -> bytes:
-        if self._token is None:
-            with self.pool.authenticating:
-                if self._token is None:
-                    self.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
-        return self._token or b""
+        while (token := self._login.token) is None:
+            self._login.renew(self, deadline)
+        return token
 
-    def _connected(self, deadline: float | None) -> Connection:
+    def connected(self, deadline: float | None) -> Connection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds = 0
@@ -281,6 +337,7 @@ class RpcClient:
             found = self.pool.dial(at, deadline)
             if isinstance(found, Connection):
                 self.health.note_connected(found.place)
+                self._accepted = None
                 return found
             last_error = found or last_error
             self.pool.pause(retry.reconnect_seconds(rounds), deadline)

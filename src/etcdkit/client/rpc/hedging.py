@@ -7,6 +7,7 @@ up, because it may only be a large read that needs all the time.
 
 from __future__ import annotations
 
+from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
@@ -30,13 +31,21 @@ class HedgedRead:
     """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
 
     def __init__(
-        self, client: RpcClient, path: bytes, body: bytes, metadata: Metadata, *, deadline: float, patience: float
+        self,
+        client: RpcClient,
+        path: bytes,
+        body: bytes,
+        metadata: Metadata,
+        *,
+        deadline: float | None,
+        patience: float,
     ) -> None:
         self._client = client
         self._path = path
         self._body = body
         self._metadata = metadata
         self._deadline = deadline
+        self._end = inf if deadline is None else deadline
         self._patience = patience
         self._calls: dict[Connection, BlockingCall] = {}  # in the order of their starts
         self._ask_at = 0.0
@@ -47,7 +56,7 @@ class HedgedRead:
         log_retry(self._path, _silence(connection))
         try:
             while True:
-                if self._ask_at <= monotonic() < self._deadline:
+                if self._ask_at <= monotonic() < self._end:
                     self._ask_another(connection.place)
                 for asked, running in list(self._calls.items()):
                     if running.wait(monotonic() + TURN_SECONDS) and (answer := self._take(asked)) is not None:
@@ -59,7 +68,7 @@ class HedgedRead:
     def _ask_another(self, after: int) -> None:
         self._ask_at = monotonic() + self._patience
         busy = [connection.place for connection in self._calls]
-        found = self._client.pool.dial(after, min(self._ask_at, self._deadline), busy)
+        found = self._client.pool.dial(after, min(self._ask_at, self._end), busy)
         if found is not None and not isinstance(found, EtcdError):
             try:
                 self._calls[found] = found.channel.begin(self._path, self._body, self._deadline, self._metadata)

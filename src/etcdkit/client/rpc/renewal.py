@@ -36,10 +36,12 @@ class Renewal:
         endpoints = len(self._client.endpoints)
         left = self._left_seconds if deadline is None else deadline - monotonic()
         patience = max(left / endpoints, PATIENCE_SECONDS_MIN) if endpoints > 1 else inf
+        # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
+        limit = self._client.patience_seconds if endpoints > 1 else inf
         refusals = 0
         while True:
             try:
-                answer = self._attempt(deadline, patience)
+                answer = self._attempt(deadline, min(patience, limit))
             except EtcdError as error:
                 lost = self._stream
                 self.close()
@@ -47,7 +49,9 @@ class Renewal:
                 if not retry.may_renew_again(error, failures=refusals, endpoints=endpoints):
                     raise errors.client_error(error) from None
                 self._client.note_lost(lost, method.LEASE_KEEP_ALIVE_PATH, error)
-                if error.code != DEADLINE_EXCEEDED:
+                if error.code == DEADLINE_EXCEEDED:
+                    limit *= 2
+                elif not retry.is_stale_token(error):
                     self._client.pool.pause(min(retry.KEEP_ALIVE_PAUSE_SECONDS, left / 10), deadline)
                 if deadline is not None and monotonic() >= deadline:
                     late = EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED)
@@ -73,7 +77,7 @@ class Renewal:
 
     def _attempt(self, deadline: float | None, patience: float) -> rpc.LeaseKeepAliveResponse:
         if self._stream is None:
-            self._stream = self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline)
+            self._stream = self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline, renews_token=False)
         stream = self._stream
         stream.write(self._request)
         seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
@@ -83,4 +87,5 @@ class Renewal:
             raise EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED) from None
         if message is None:
             raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
+        self._client.note_accepted(stream)
         return rpc.LeaseKeepAliveResponse.FromString(message)

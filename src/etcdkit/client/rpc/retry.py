@@ -86,6 +86,11 @@ def may_retry(
     return repeatable and error.text == NO_TRAILERS_TEXT
 
 
+def had_no_effect(error: EtcdError) -> bool:
+    """Return whether an attempt was never sent, or was refused before the member could carry it out."""
+    return error.is_unsent or error.text in NEVER_SENT_TEXTS or is_stale_token(error) or is_from_learner(error)
+
+
 def may_resume(error: EtcdError, *, failures: int, endpoints: int = 1) -> bool:
     """Return whether a watch opens a new stream after `failures` refused tokens in a row."""
     if is_stale_token(error):

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
 from etcdkit.client.rpc import errors, method, retry
 from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT
-from etcdkit.client.rpc.watch_state import WatchState
+from etcdkit.client.rpc.heartbeat import Heartbeat
+from etcdkit.client.rpc.watch_state import PROGRESS_REQUEST, WatchState
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ class Watcher:
         self._state = WatchState(request)
         self._stream: BlockingStream | None = None
         self._kept: rpc.WatchResponse | None = None  # read by `start`
-        self._refusals = 0  # of tokens, in a row
+        self._heartbeat: Heartbeat | None = None  # of `_stream`
 
     @property
     def state(self) -> WatchState:
@@ -60,7 +61,7 @@ class Watcher:
             try:
                 self._kept = self._step(deadline, open_deadline)
             except EtcdError as error:
-                if timeout is not None and error.code == DEADLINE_EXCEEDED:
+                if timeout is not None and error.code == DEADLINE_EXCEEDED and self._state.resumes:
                     raise TimeoutError(error.reason) from None
                 raise
         seen, self._kept = self._kept, None
@@ -70,25 +71,35 @@ class Watcher:
         """Read one response; return it if it is for the user. After a lost stream, pause and return None."""
         try:
             stream = self._open(open_deadline)
-            message = stream.read(None if deadline is None else max(deadline - time.monotonic(), 0.0))
+            if self._heartbeat is not None:
+                message = self._heartbeat.read(deadline)
+            else:
+                message = stream.read(None if deadline is None else max(deadline - time.monotonic(), 0.0))
             if message is None:
                 raise EtcdError("the server ended the watch stream", UNAVAILABLE)
+            response = rpc.WatchResponse.FromString(message)
+            if self._client.has_user:
+                self._state.check_token(response)
         except EtcdError as error:
-            lost, self._stream = self._stream, None
+            lost, self._stream, was_open = self._stream, None, self._state.is_open
+            if lost is not None:
+                lost.cancel()
             if self._state.canceled:
                 return None
-            self._refusals += retry.is_stale_token(error)
-            if not retry.may_resume(error, failures=self._refusals, endpoints=len(self._client.endpoints)):
+            if not self._state.note_loss(error, had_stream=lost is not None, endpoints=len(self._client.endpoints)):
                 raise errors.client_error(error) from None
             self._client.note_lost(lost, method.WATCH_PATH, error)
+            if was_open and not self._state.resumes:
+                raise errors.client_error(error) from None
             time.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
-        self._refusals = 0
-        return self._state.take(rpc.WatchResponse.FromString(message))
+        if response.created and not response.canceled:
+            self._client.note_accepted(stream)
+        return self._state.take(response)
 
     def request_progress(self) -> None:
         """Ask the server for the watch's revision; the answer is a response without events."""
-        self._open().write(rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString())
+        self._open().write(PROGRESS_REQUEST)
 
     def close(self) -> None:
         """End the watch. A forked process leaves that of its parent alone."""
@@ -115,6 +126,7 @@ class Watcher:
 
     def _open(self, deadline: float | None = None) -> BlockingStream:
         if self._stream is None:
-            self._stream = self._client.open_stream(method.WATCH_PATH, deadline)
+            self._stream = self._client.open_stream(method.WATCH_PATH, deadline, renews_token=False)
+            self._heartbeat = Heartbeat(self._client, self._stream, self._state) if self._state.is_supervised else None
             self._stream.write(self._state.create_request().SerializeToString())
         return self._stream

@@ -6,13 +6,26 @@ Rules
     starts "now" keeps the revision at which the server created it.
   * The `created` response is not passed to the user, unless it also cancels the watch.
   * Fragments of one response are joined.
+  * A supervised watch asks for its progress (`heartbeat`). Before 3.5.13, etcd may answer that ahead of events. So such
+    an answer counts only when the next one follows without an event between them.
 
 Upstream: client/v3/watch.go.
 """
 
 from __future__ import annotations
 
+from typing import Final
+
+from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAUTHENTICATED, EtcdError, InvalidAuthToken, PermissionDenied
+from etcdkit.client.rpc import retry
 from etcdkit.pb import rpc_pb2 as rpc
+
+PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
+# The watch id in the answer to it.
+WHOLE_STREAM: Final = -1
+# How long a member may take to confirm a supervised watch. The time doubles with each stream that was not confirmed.
+OPENING_SECONDS_FIRST: Final = 2.0
+OPENING_SECONDS_MAX: Final = 60.0
 
 
 class WatchState:
@@ -25,6 +38,39 @@ class WatchState:
         self.is_created = False  # the server watches: whatever happens from now on is seen
         self.canceled = False
         self.streams = 0  # how many were opened
+        self.is_open = False  # the present stream is confirmed
+        self.is_supervised = False
+        self.resumes = True  # otherwise the loss of a confirmed stream is an error
+        self.opening_seconds = OPENING_SECONDS_FIRST
+        self.header = rpc.ResponseHeader()  # of the newest response of a supervised watch
+        self.doubted: rpc.ResponseHeader | None = None  # the newest one before a stream that may have another history
+        self._progress = 0  # the revision in the last response, if that was an answer to a progress request
+        self._refusals = 0  # of tokens, in a row
+
+    @property
+    def key(self) -> bytes:
+        return self._request.key
+
+    def supervise(self, *, resumes: bool) -> None:
+        """From now on, notice a member that hangs and a cluster that goes back. Empty responses reach the user."""
+        self.is_supervised, self.resumes, self._request.progress_notify = True, resumes, True
+
+    def note_loss(self, error: EtcdError, *, had_stream: bool, endpoints: int) -> bool:
+        """A stream has failed, or could not be opened. Return whether another one may succeed."""
+        is_silent = had_stream and error.code == DEADLINE_EXCEEDED
+        if is_silent and not self.is_open:
+            self.opening_seconds = min(2 * self.opening_seconds, OPENING_SECONDS_MAX)
+        self.is_open, self._progress = False, 0
+        self._refusals += retry.is_stale_token(error)
+        return is_silent or retry.may_resume(error, failures=self._refusals, endpoints=endpoints)
+
+    def check_token(self, response: rpc.WatchResponse) -> None:
+        """Raise InvalidAuthToken for a refusal that a new token may mend. Older members say "permission denied"."""
+        if response.created and response.canceled and self._refusals + 1 < retry.TOKENS_MAX:
+            text = response.cancel_reason.rpartition(" desc = ")[2]
+            if retry.is_stale_token(EtcdError(text)) or (text == PermissionDenied.text and not self._refusals):
+                raise InvalidAuthToken(code=UNAUTHENTICATED)
+        self._refusals = 0
 
     def create_request(self) -> rpc.WatchRequest:
         """Return the first request for a new stream; fragments received so far are dropped."""
@@ -41,10 +87,18 @@ class WatchState:
             self.canceled = True
             return response
         if response.created:
-            self.is_created = True
+            self.is_created = self.is_open = True
+            self.opening_seconds = OPENING_SECONDS_FIRST
             if self.next_revision == 0:
                 self.next_revision = response.header.revision + 1
-            return None
+            return response if self.is_supervised and self._maybe_doubt(response.header) else None
+        if self.is_supervised:
+            self.header = response.header if response.header.revision >= self.header.revision else self.header
+            earlier, self._progress = self._progress, 0
+            if response.watch_id == WHOLE_STREAM and not response.events:
+                self._progress = response.header.revision
+                self.next_revision = max(self.next_revision, earlier + 1)
+                return response
         whole = self._join(response)
         if whole is not None and whole.events:
             self.next_revision = whole.events[-1].kv.mod_revision + 1
@@ -52,6 +106,15 @@ class WatchState:
             # A progress notification: all events up to its revision have been received.
             self.next_revision = whole.header.revision + 1
         return whole
+
+    def _maybe_doubt(self, header: rpc.ResponseHeader) -> bool:
+        """Compare the first header of a stream with the last one before. A lower revision may only be a slow member."""
+        known, self.header = self.header, header
+        if not is_other_history(header, known):
+            return False
+        self.doubted = self.doubted or known
+        self.header = known
+        return True
 
     def _join(self, response: rpc.WatchResponse) -> rpc.WatchResponse | None:
         if self._fragments is not None:
@@ -66,6 +129,12 @@ class WatchState:
         self._fragments = None
         whole.fragment = False
         return whole
+
+
+def is_other_history(header: rpc.ResponseHeader, known: rpc.ResponseHeader) -> bool:
+    """Return whether a response is behind an earlier one, or comes from another cluster. A proxy may send zeros."""
+    is_other_cluster = header.cluster_id != known.cluster_id and 0 not in (header.cluster_id, known.cluster_id)
+    return is_other_cluster or 0 < header.revision < known.revision
 
 
 def cancel_text(response: rpc.WatchResponse) -> str:

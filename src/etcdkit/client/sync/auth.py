@@ -73,7 +73,7 @@ class Auth:
         ```
         """
         options = auth_pb2.UserAddOptions(no_password=not password)
-        request = rpc.AuthUserAddRequest(name=name.encode(), password=to_bytes(password), options=options)
+        request = rpc.AuthUserAddRequest(name=name.encode(), password=to_bytes(password or b""), options=options)
         self._client.call(method.USER_ADD, request)
 
     def delete_user(self, name: str) -> None:

@@ -11,6 +11,7 @@ always, writes only if they were certainly not sent.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -19,18 +20,19 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.errors import explain
-from etcdkit.client.operations import lease_id
+from etcdkit.client.operations import Condition, delete, lease_id
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
-from etcdkit.client.sync.jobs import JobQueue
+from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.lock import Election, Lock
+from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
 from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, sorted_range
@@ -41,6 +43,7 @@ from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.watch import Watch
 from etcdkit.client.values import Event, KeyValue, Order
+from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -61,21 +64,34 @@ class Client:
         ca: str = "",
         cert: str = "",
         key: str = "",
+        key_password: Text | None = None,
         namespace: Text = "",
         timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
 
-        `ca`, `cert`, `key`: PEM files for TLS. `namespace` is put before all keys, and is not shown. `timeout`: seconds
-        for each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
+        `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
+        terminal or from standard input. `namespace` is put before all keys, and is not shown. `timeout`: seconds for
+        each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
         """
         options = make_options(
-            endpoints, user=user, password=password, ca=ca, cert=cert, key=key, namespace=namespace, timeout=timeout
+            endpoints,
+            user=user,
+            password=password,
+            ca=ca,
+            cert=cert,
+            key=key,
+            key_password=key_password,
+            namespace=namespace,
+            timeout=timeout,
         )
         self.options = options
         self.space = options.space
         self._connections = Connections(options)
+        self._login = self._connections.login = SharedLogin(self._connections)
+        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
+        self._closings = 0  # by this a wait notices `close` between two requests
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
@@ -95,7 +111,9 @@ class Client:
         client.close()
         ```
         """
+        self._closings += 1
         self._connections.close()
+        self._login.close()
 
     # -- keys
 
@@ -111,6 +129,7 @@ class Client:
 
         `revision`: as it was then. `serializable`: any member answers from what it has, which is faster and may be old.
         """
+        revision = to_number(revision or 0, "revision")
         request = rpc.RangeRequest(key=self.space.key(key), revision=revision, serializable=serializable)
         answer = self.call(method.KV_RANGE, request, timeout=timeout)
         return self.space.kv(answer.kvs[0]) if answer.kvs else None
@@ -151,7 +170,7 @@ class Client:
         if bounds is None or limit == 0:
             return
         request.key, request.range_end = bounds
-        request.revision, request.keys_only = revision, keys_only
+        request.revision, request.keys_only = to_number(revision or 0, "revision"), keys_only
         for answer in read_pages(self, request, page=page, limit=limit, timeout=timeout):
             for kv in answer.kvs:
                 yield self.space.kv(kv)
@@ -219,13 +238,20 @@ class Client:
 
         The key keeps its lease.
         """
+        if not hasattr(found, "mod_revision"):
+            raise TypeError(f"replace() takes a key that get() has returned, not {type(found).__name__}")
         request = rpc.PutRequest(key=self.space.key(found.key), value=to_bytes(value), lease=found.lease)
         # An answer without values may lack the lease: then the cluster must keep the one that it knows.
         request.ignore_lease = found.mod_revision > 0 and not found.lease
         return self._put_if("mod", found.mod_revision, request, timeout)
 
     def update(
-        self, key: Text, change: Callable[[KeyValue | None], Outcome[Text]], *, timeout: float | None = USE_DEFAULT
+        self,
+        key: Text,
+        change: Callable[[KeyValue | None], Outcome[Text]],
+        *,
+        when: Condition | None = None,
+        timeout: float | None = USE_DEFAULT,
     ) -> KeyValue:
         """Write the value that `change` makes of the key (None if it is missing); return the key as it was written.
 
@@ -235,10 +261,19 @@ class Client:
 
         If another client writes the key in between, `change` is called again, so it must have no other effects. The key
         keeps its lease. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
-        """
-        return update_key(self, key, change, timeout)
 
-    def transact(self, work: Callable[[Stm], Outcome[Value]], *, timeout: float | None = USE_DEFAULT) -> Value:
+        With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
+        condition that does not hold raises Conflict.
+        """
+        return update_key(self, key, change, when, timeout)
+
+    def transact(
+        self,
+        work: Callable[[Stm], Outcome[Value]],
+        *,
+        when: Condition | None = None,
+        timeout: float | None = USE_DEFAULT,
+    ) -> Value:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
         ```python
@@ -253,8 +288,9 @@ class Client:
 
         If another client changes a key that was read, `work` is called again, so it must have no other effects. If it
         raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
+        `when` is as in `update`.
         """
-        return run_transaction(self, work, timeout)
+        return run_transaction(self, work, when, timeout)
 
     def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.
@@ -279,6 +315,20 @@ class Client:
         answer = self.call(method.KV_DELETE_RANGE, request, timeout=timeout)
         return answer.deleted
 
+    def remove(
+        self, key: Text | None = None, *, prefix: Text | None = None, timeout: float | None = USE_DEFAULT
+    ) -> int:
+        """Delete a key, or all that begin with `prefix`; return the revision of that, as `put` does.
+
+        ```python
+        revision = client.remove("price")
+        ```
+
+        If there was nothing to delete, it is the present revision.
+        """
+        request = delete(key, prefix=prefix).build(self.space)
+        return (self.call(method.KV_DELETE_RANGE, request, timeout=timeout)).header.revision
+
     def txn(self) -> Txn:
         """Begin a transaction.
 
@@ -298,7 +348,7 @@ class Client:
         client.put("sessions/anna", "logged in", lease=session)
         ```
         """
-        return (self.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl), timeout=timeout)).ID
+        return (self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_number(ttl, "ttl")), timeout=timeout)).ID
 
     def renew_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.
@@ -334,7 +384,7 @@ class Client:
         if not isinstance(lease, int):
             lease.lost.set()
         with suppress(LeaseNotFound):
-            self.call(method.LEASE_REVOKE, request, timeout=timeout)
+            self.call(REVOKE, request, timeout=timeout)
 
     # -- what lasts
 
@@ -354,8 +404,8 @@ class Client:
         `previous`: events have the key as it was before.
         """
         first, end = self.space.key_or_prefix(key, prefix)
-        request = watch_request(first, range_end=end, start_revision=since, prev_kv=previous)
-        return Watch(self.open_watch(request), self.space)
+        request = watch_request(first, range_end=end, start_revision=to_number(since or 0, "since"), prev_kv=previous)
+        return Watch(self.open_watch(request), self.space, self)
 
     def lease(self, ttl: int = 10) -> Lease:
         """Return a lease of so many seconds, which is renewed while its block runs.
@@ -465,7 +515,7 @@ class Client:
         try:
             return self._connections.current((endpoint,) if endpoint else ()).call(target, request, timeout)
         except EtcdError as error:
-            raise explain(error) from None
+            raise explain(error, is_write=is_write(target)) from None
 
     def _put_if(self, field: str, revision: int, put: PutRequest, timeout: float | None) -> int | None:
         request = txn_request([compare(field, put.key, "=", revision)], [put])

@@ -10,10 +10,11 @@ A hold is used once. `lost` is that of its lease, and is also set when the key i
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.errors import LeaseLost, explain
+from etcdkit.client.errors import LeaseLost
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
@@ -21,6 +22,7 @@ from etcdkit.client.rpc.request import range_request, watch_request
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
 from etcdkit.client.sync.runtime import Background, Flag, read_watch
+from etcdkit.client.sync.waiting import Wait
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
 WATCH_AFTER_SECONDS: Final = 0.2
 # A busy member needs so long for an answer, however short the TTL is.
 ATTEMPT_SECONDS_MIN: Final = 1.0
+# A caller that gives up waits so long for the removal of its key.
+GIVE_UP_SECONDS: Final = 1.0
 
 
 def attempt_seconds(ttl: int) -> float:
@@ -68,21 +72,24 @@ class Hold(ABC):
         return IsHeld(self._key, self.revision)
 
     @abstractmethod
-    def _take(self) -> tuple[bytes, int]:
+    def _take(self, wait: Wait) -> tuple[bytes, int]:
         """Write a key with the lease, and wait until it counts; return the key and the revision of that write."""
 
-    def _begin(self) -> None:
+    def _begin(self, timeout: float | None) -> None:
+        """Raise TimeoutError if the key does not count after so many seconds."""
+        wait = Wait(self._client, timeout, self._lease)
+        self._lease._grant_timeout = wait.request_seconds()
         self._lease.__enter__()
         try:
-            key, revision = self._take()
+            with closing(wait):
+                key, revision = self._take(wait)
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision = key, revision
             self._guarding = Background(self._guard, f"hold {key!r}")
-        except BaseException as error:
+        except BaseException:
+            self._lease._end_seconds = GIVE_UP_SECONDS
             self._lease.__exit__()
-            if isinstance(error, EtcdError):
-                raise explain(error) from None
             raise
 
     def _end(self) -> None:
@@ -123,8 +130,11 @@ class Hold(ABC):
         self._watcher = self._client.open_watch(
             watch_request(self._key, start_revision=found.header.revision + 1, filters=[rpc.WatchCreateRequest.NOPUT])
         )
+        self._watcher.state.supervise(resumes=False)  # after a lost stream the cluster may have another history
         try:
-            response = None if stopping.is_set() else read_watch(self._watcher, None)
-            return response is not None and bool(response.events)
+            while not stopping.is_set() and (response := read_watch(self._watcher, None)) is not None:
+                if response.events or response.canceled:
+                    return bool(response.events)
+            return False
         finally:
             self._watcher.close()

@@ -4,17 +4,19 @@
 from __future__ import annotations
 
 import threading
-from contextlib import suppress
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.errors import is_transient
 from etcdkit.client.log import LOG
-from etcdkit.client.rpc import method
+from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
-from etcdkit.client.sync.runtime import Background, Flag, shielded
+from etcdkit.client.space import to_number
+from etcdkit.client.sync.runtime import Background, Flag, detach, shielded, sleep
+from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -23,6 +25,10 @@ if TYPE_CHECKING:
 
 # The pause after a failed attempt.
 RETRY_SECONDS: Final = 0.5
+# The end of a block waits so long for the revocation, enough to ask three members; the background does the rest.
+END_SECONDS: Final = 5.0
+# A renewal that is under way changes nothing, so its end is hardly waited for.
+STOP_SECONDS: Final = 0.1
 
 
 class Lease:
@@ -44,24 +50,12 @@ class Lease:
         self._client = client
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
-        self._id = 0
-        self._grant_timeout: float = USE_DEFAULT
+        self._grant_timeout: float | None = USE_DEFAULT
+        self._end_seconds = END_SECONDS
         self._renewing: Background | None = None
-        self.ttl = ttl  # seconds; the cluster may choose a longer time
+        self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
+        self.ttl = to_number(ttl, "ttl")  # seconds; the cluster may choose a longer time
         self.lost = Flag()
-
-    @property
-    def id(self) -> int:
-        """The number that the cluster gave it at the begin of its block."""
-        if not self._id:  # a key that is written with 0 never expires
-            raise RuntimeError(
-                "the lease has not begun: use it in the block of client.lease(ttl), or take client.grant_lease(ttl)"
-            )
-        return self._id
-
-    @id.setter
-    def id(self, number: int) -> None:
-        self._id = number
 
     def __enter__(self) -> Lease:
         if not self._in_block.acquire(blocking=False):
@@ -71,10 +65,10 @@ class Lease:
         try:
             began_at = monotonic()
             request = rpc.LeaseGrantRequest(TTL=self.ttl)
-            granted = self._client.call(method.LEASE_GRANT, request, timeout=self._grant_timeout)
-            if self._id:
+            granted = self._client.call(GRANT, request, timeout=self._grant_timeout)
+            if self.id:
                 self.lost = Flag()
-            self._id, self.ttl = granted.ID, granted.TTL
+            self.id, self.ttl = granted.ID, granted.TTL
             # Counted from before the request: the cluster must not end it earlier than we think.
             self.lost.expires_at = began_at + granted.TTL
             self._renewing = Background(self._renew, f"lease {self.id:x}")
@@ -94,14 +88,25 @@ class Lease:
             self._in_block.release()
 
     def _end(self, renewing: Background, number: int, lost: Flag) -> None:
-        renewing.stop(lost.set if self._is_revoked else None)
+        renewing.stop(lost.set if self._is_revoked else None, STOP_SECONDS)
         if not self._is_revoked:
             return
         lost.set()
-        seconds = lost.expires_at - monotonic()
-        if seconds > 0:
-            with suppress(EtcdError):  # it ends by itself
-                self._client.rpc.lease.revoke(number, timeout=seconds)
+        if not self._revoke(number, min(lost.expires_at - monotonic(), self._end_seconds)):
+            detach(partial(self._revoke_later, number, lost.expires_at))
+
+    def _revoke(self, number: int, seconds: float) -> bool:
+        """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
+        try:
+            if seconds > 0:
+                self._client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), seconds)
+        except EtcdError as error:
+            return not is_transient(error)
+        return True
+
+    def _revoke_later(self, number: int, expires_at: float) -> None:
+        while not self._revoke(number, expires_at - monotonic()):
+            sleep(RETRY_SECONDS)
 
     def _renew(self, stopping: Flag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""

@@ -7,7 +7,7 @@ They exclude each other with `etcdctl lock`, `etcdctl elect`, and the clients of
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING, Self
 
@@ -17,32 +17,14 @@ from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
-from etcdkit.client.sync.hold import Hold
-from etcdkit.client.sync.queue import Queue
+from etcdkit.client.sync.places import Place, follow_first, read_places
 from etcdkit.client.sync.runtime import Flag, current_caller
 from etcdkit.client.sync.turns import Turns
-from etcdkit.client.sync.waiting import HELD_TEXT, WaitingCalls
+from etcdkit.client.sync.waiting import HELD_TEXT, Wait
 from etcdkit.client.values import KeyValue
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
-
-
-class LockHold(Hold):
-    """The first place in the queue of a lock or an election."""
-
-    def __init__(self, client: Client, name: bytes, ttl: int, value: bytes) -> None:
-        super().__init__(client, ttl)
-        self._name = name
-        self._value = value
-        self._timeout: float | None = None
-
-    def _take(self) -> tuple[bytes, int]:
-        queue = Queue(WaitingCalls(self._client, self._lease, self._timeout), self._name)
-        place = queue.enter(self._lease.id, self._value)
-        if queue.wait_turn(place) is None:
-            raise LeaseLost
-        return place.key, place.revision
 
 
 def wait_seconds(blocking: bool, timeout: float | None, default: float | None) -> float | None:
@@ -165,15 +147,14 @@ class Lock:
         try:
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False
-            hold._timeout = seconds_until(deadline)
-            hold._begin()
+            hold._begin(seconds_until(deadline))
         except BaseException:
             self._turns.give()
             raise
         self._hold, self._is_locked = hold, True
 
-    def _new_hold(self) -> LockHold:
-        return LockHold(self._client, self._name, self._ttl, self._value)
+    def _new_hold(self) -> Place:
+        return Place(self._client, self._name, self._ttl, value=self._value)
 
     def _notice_fork(self) -> None:
         """A forked process is another client: it waits for its parent in the cluster."""
@@ -214,6 +195,7 @@ class Election:
     def __init__(self, client: Client, name: Text) -> None:
         self._client = client
         self._name = name
+        self._prefix = client.space.key(name) + b"/"
 
     def campaign(self, value: Text, *, ttl: int = 10, timeout: float | None = None) -> Leadership:
         """Return the leadership: its block begins when this candidate leads, and ends it.
@@ -233,11 +215,11 @@ class Election:
         print(leader.text if leader else "no leader")
         ```
         """
-        found = self._queue().first()
-        return self._client.space.kv(found.kvs[0]) if found.kvs else None
+        _, places = read_places(Wait(self._client), self._prefix, 1)
+        return self._client.space.kv(places[0]) if places else None
 
     def observe(self) -> Iterator[KeyValue]:
-        """Yield who leads, and again after each change.
+        """Yield who leads, and again for each new leader or value. `follow` also tells that there is no leader.
 
         ```python
         election = client.election("leader")
@@ -247,9 +229,23 @@ class Election:
                 break
         ```
         """
-        with closing(self._queue().observe()) as leaders:
-            for found in leaders:
-                yield self._client.space.kv(found.kvs[0])
+        with closing(self.follow()) as leaders:
+            for leader in leaders:
+                if leader is not None:
+                    yield leader
 
-    def _queue(self) -> Queue:
-        return Queue(WaitingCalls(self._client), self._client.space.key(self._name))
+    def follow(self) -> Generator[KeyValue | None, None]:
+        """Yield what `leader` would return, and again after each change.
+
+        ```python
+        for leader in client.election("leader").follow():
+            print(leader.text if leader else "no leader")
+            break
+        ```
+        """
+        last: object = self  # neither a leader nor None
+        with closing(follow_first(self._client, self._prefix)) as leaders:
+            for leader in leaders:
+                if leader != last:
+                    yield leader
+                last = leader

@@ -4,15 +4,17 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.waiting import Wait
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
@@ -21,14 +23,13 @@ if TYPE_CHECKING:
 class RegistrationHold(Hold):
     """The key with one lease."""
 
-    def __init__(self, client: Client, name: bytes, value: bytes, ttl: int, timeout: float) -> None:
+    def __init__(self, client: Client, name: bytes, value: bytes, ttl: int) -> None:
         super().__init__(client, ttl)
         self._name = name
         self._value = value
-        self._timeout = self._lease._grant_timeout = timeout
 
-    def _take(self) -> tuple[bytes, int]:
-        revision = self._client.put(self._name, self._value, lease=self._lease, timeout=self._timeout)
+    def _take(self, wait: Wait) -> tuple[bytes, int]:
+        revision = self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
         return self._client.space.key(self._name), revision
 
 
@@ -62,7 +63,7 @@ class Registration:
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the registration is in a block already: enter it only once at a time")
         try:
-            self._hold = self._register(USE_DEFAULT)
+            self._hold = self._register(None)
             self._keeping = Background(self._keep, f"registration {self._key!r}")
         except BaseException:
             self._in_block.release()
@@ -81,13 +82,29 @@ class Registration:
             if hold is not None:
                 hold._end()
 
+    def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
+        """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
+
+        ```python
+        with client.register("services/web/a", "starting") as registration:
+            registration.update("10.0.0.7:8080")
+        ```
+        """
+        self._value = to_bytes(value)
+        if (hold := self._hold) is None:
+            raise RuntimeError("the registration has not begun: update it in the block of client.register()")
+        with suppress(LeaseNotFound):
+            self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            return
+        hold.lost.set()
+
     def _wake(self) -> None:
         if self._hold is not None:
             self._hold.lost.set()
 
-    def _register(self, timeout: float) -> RegistrationHold:
-        hold = RegistrationHold(self._client, self._key, self._value, self._ttl, timeout)
-        hold._begin()
+    def _register(self, timeout: float | None) -> RegistrationHold:
+        hold = RegistrationHold(self._client, self._key, self._value, self._ttl)
+        hold._begin(timeout)
         return hold
 
     def _keep(self, stopping: Flag) -> None:
@@ -104,6 +121,8 @@ class Registration:
             if not stopping.is_set():
                 self._hold = new
                 LOG.info("%r is registered again", self._key)
+                if new._value != self._value:  # `update` was called meanwhile
+                    new.lost.set()
             if stopping.is_set():  # the block has ended meanwhile, and may not have seen the new one
                 new._end()
             old._end()  # only now: if its lease still lived, the key was never missing

@@ -9,6 +9,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from contextvars import ContextVar
 from math import inf
 from time import monotonic
@@ -16,7 +17,7 @@ from typing import TYPE_CHECKING, Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.watch import Watcher
 
 if TYPE_CHECKING:
@@ -81,6 +82,13 @@ class OwnWatcher(Watcher):
         finally:
             self._end_turn()
 
+    def request_progress(self) -> None:
+        self._take_turn(None)
+        try:
+            super().request_progress()
+        finally:
+            self._end_turn()
+
     def close(self) -> None:
         """End the watch; a thread that reads it gets None. A forked process leaves that of its parent alone."""
         if self._pid == os.getpid():
@@ -114,6 +122,7 @@ class Connections:
 
     def __init__(self, options: Options) -> None:
         self._options = options
+        self.login: Login | None = None  # for all of them
         self._local = threading.local()
         # By their identities. Other than a set, it can be listed while threads add to it.
         self._open: WeakValueDictionary[int, _Clients | OwnWatcher] = WeakValueDictionary()
@@ -126,12 +135,12 @@ class Connections:
             self._open[id(clients)] = clients
         client = clients.by_endpoints.get(endpoints)
         if client is None:
-            client = clients.by_endpoints[endpoints] = self._options.connect(RpcClient, endpoints)
+            client = clients.by_endpoints[endpoints] = self._options.connect(RpcClient, endpoints, self.login)
         return client
 
     def watch(self, request: rpc.WatchCreateRequest) -> OwnWatcher:
         """Return a watch that ends with these connections."""
-        watcher = OwnWatcher(self._options.connect(RpcClient), request)
+        watcher = OwnWatcher(self._options.connect(RpcClient, (), self.login), request)
         self._open[id(watcher)] = watcher
         return watcher
 
@@ -211,7 +220,7 @@ class Background:
     def is_caller(self) -> bool:
         return threading.current_thread() is self._thread
 
-    def stop(self, wake: Callable[[], None] | None = None) -> None:
+    def stop(self, wake: Callable[[], None] | None = None, seconds: float = STOP_SECONDS) -> None:
         """End the work, and wait for that. `wake` is called after the flag is set: it ends what the work waits for."""
         if self.home.is_forked:
             return  # a forked process has no part in its parent's work
@@ -219,7 +228,7 @@ class Background:
         if wake is not None:
             wake()
         if not self.is_caller:
-            self._thread.join(STOP_SECONDS)
+            self._thread.join(seconds)
 
 
 def current_caller() -> object:
@@ -235,6 +244,11 @@ def current_caller() -> object:
     return caller
 
 
+def current_home() -> object:
+    """Return a value that is equal for all callers that can wait for the same background work."""
+    return os.getpid()
+
+
 def resolve(outcome: Outcome[Value]) -> Value:
     """Return the result of a user's function."""
     if isinstance(outcome, Coroutine):
@@ -246,6 +260,12 @@ def resolve(outcome: Outcome[Value]) -> Value:
 def shielded(work: Callable[[], None]) -> None:
     """Run clean-up work. Nothing cancels a thread."""
     work()
+
+
+def detach(work: Callable[[], None]) -> None:
+    """Start clean-up work for which the caller need not wait. It ends with the process."""
+    with suppress(RuntimeError):  # the interpreter ends
+        threading.Thread(target=work, daemon=True).start()
 
 
 def sleep(seconds: float) -> None:

@@ -1,5 +1,5 @@
 # Generated from client/aio/semaphore.py by tools/generate_sync_client.py. Do not edit.
-"""A semaphore: the queue of a lock (see `sync.queue`), whose first `limit` places are holders."""
+"""A semaphore: the first `limit` places of a lock are holders (see `places`)."""
 
 from __future__ import annotations
 
@@ -8,45 +8,24 @@ import sys
 import threading
 from typing import TYPE_CHECKING
 
-from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
-from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import range_request, watch_request
 from etcdkit.client.space import Text
-from etcdkit.client.sync.hold import Hold
 from etcdkit.client.sync.lock import wait_seconds
-from etcdkit.client.sync.queue import Queue
+from etcdkit.client.sync.places import Place
 from etcdkit.client.sync.runtime import Flag, current_caller
-from etcdkit.client.sync.waiting import WaitingCalls
-from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
 
 
-class Slot(Hold):
+class Slot(Place):
     """What one holder of a semaphore has, with `lost` and `is_held` as a lock has them."""
 
-    def __init__(self, client: Client, name: bytes, limit: int, ttl: int, timeout: float | None) -> None:
-        super().__init__(client, ttl)
-        self._name = name
-        self._limit = limit
-        self._calls = WaitingCalls(client, self._lease, timeout)
+    def __init__(self, client: Client, name: bytes, limit: int, ttl: int) -> None:
+        super().__init__(client, name, ttl, limit, b"semaphore of %d" % limit)  # the dashboard reads this value
         self._caller = current_caller()
         self._pid = os.getpid()
         self._frame: object = None  # of the function whose `with` has taken it
-
-    def _take(self) -> tuple[bytes, int]:
-        queue = Queue(self._calls, self._name)
-        place = queue.enter(self._lease.id)
-        request = range_request(queue.prefix, prefix=True, limit=self._limit, keys_only=True)
-        request.max_create_revision = place.revision - 1
-        while len((ahead := self._calls.call(method.KV_RANGE, request)).kvs) >= self._limit:
-            since, deletions = ahead.header.revision + 1, [rpc.WatchCreateRequest.NOPUT]
-            self._calls.wait_change(watch_request(queue.prefix, prefix=True, start_revision=since, filters=deletions))
-        if queue.check_still_there(place) is None:
-            raise LeaseLost
-        return place.key, place.revision
 
 
 def _own(slots: list[Slot]) -> list[Slot]:
@@ -123,13 +102,15 @@ class Semaphore:
 
     def _own_slot(self) -> Slot:
         own = _own(self._of_blocks + self._acquired)
+        if not own and len(acquired := self._acquired[:2]) == 1 and acquired[0]._pid == os.getpid():
+            own = acquired  # before Python 3.12, `asyncio.wait_for` calls `acquire` in a task of its own
         if not own:
             raise RuntimeError("the caller has no slot of the semaphore: use it in its block, or after acquire()")
         return max(own, key=lambda slot: slot.revision)
 
     def _take(self, slots: list[Slot], seconds: float | None) -> Slot:
-        slot = Slot(self._client, self._name, self._limit, self._ttl, seconds)
-        slot._begin()
+        slot = Slot(self._client, self._name, self._limit, self._ttl)
+        slot._begin(seconds)
         with self._guard:
             slots.append(slot)
         return slot

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 Part = TypeVar("Part", Condition, Operation)
 
 
-def _checked(parts: tuple[Part, ...], advice: str) -> tuple[Part, ...]:
+def _checked(parts: tuple[Part, ...], advice: str, *, are_conditions: bool = False) -> tuple[Part, ...]:
     for part in parts:
-        if not hasattr(part, "build"):
+        if not hasattr(part, "build") or isinstance(part, Condition) != are_conditions:
             raise TypeError(f"{advice}, not {type(part).__name__}")
     return parts
 
@@ -39,6 +39,9 @@ class Txn:
         self._then: tuple[Operation, ...] = ()
         self._otherwise: tuple[Operation, ...] = ()
 
+    def __bool__(self) -> bool:
+        raise TypeError("a transaction has no result before it is sent: call commit()")
+
     def when(self, *conditions: Condition) -> Txn:
         """Add conditions; all of them must hold.
 
@@ -46,7 +49,9 @@ class Txn:
         txn = client.txn().when(exists("a"), missing("b"))
         ```
         """
-        self._conditions += _checked(conditions, 'when() takes conditions such as mod("a") == 7 or lock.is_held')
+        self._conditions += _checked(
+            conditions, 'when() takes conditions such as mod("a") == 7 or lock.is_held', are_conditions=True
+        )
         return self
 
     def then(self, *operations: Operation) -> Txn:

@@ -1,79 +1,116 @@
 # Generated from client/aio/waiting.py by tools/generate_sync_client.py. Do not edit.
-"""The calls of a client that waits in the queue of a lock, a semaphore or an election, or for a job."""
+"""One wait for a lock, a slot, a job, or the next leader. The recipe reads keys, and watches from there on.
+
+Rules
+  * After a lost stream, a compaction or a restore, the recipe reads again: the cluster may have another history now.
+  * Until the first watch a request fails as any other does. From then on the wait outlasts outages.
+  * No request takes much longer than the wait's own timeout.
+"""
 
 from __future__ import annotations
 
+from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from google.protobuf.message import Message
-
-from etcdkit.client.errors import Closed, LeaseLost
-from etcdkit.client.rpc.method import Answer, Method
-from etcdkit.client.sync.runtime import read_watch
-from etcdkit.client.sync.watch import cancel_error
-from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.client.errors import Closed, LeaseLost, is_transient
+from etcdkit.client.rpc import method
+from etcdkit.client.rpc.request import txn_request
+from etcdkit.client.sync.runtime import sleep
+from etcdkit.client.sync.watch import RETRY_SECONDS, Watch
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.watch import Watcher
     from etcdkit.client.sync.client import Client
     from etcdkit.client.sync.lease import Lease
+    from etcdkit.client.values import Event
+    from etcdkit.pb import rpc_pb2 as rpc
 
-# How often one who waits looks whether its lease still lives.
+# How often a waiter looks whether its lease still lives. That costs no request.
 LOOK_SECONDS: Final = 0.5
+# However short the timeout is, a request gets so long: `acquire(blocking=False)` must be able to take a free lock.
+REQUEST_SECONDS_MIN: Final = 2.0
 HELD_TEXT: Final = "somebody else has held it all the time"
 
 
-class WaitingCalls:
-    """Implements `sync.queue.Calls`. `timeout`: seconds until a wait ends with TimeoutError; None: never."""
+class Wait:
+    """`timeout`: seconds until it ends with TimeoutError(`text`); None: never. It also ends with `lease`."""
 
-    def __init__(self, client: Client, lease: Lease | None = None, timeout: float | None = None) -> None:
+    def __init__(
+        self, client: Client, timeout: float | None = None, lease: Lease | None = None, text: str = HELD_TEXT
+    ) -> None:
         self._client = client
         self._lease = lease
-        self._deadline = None if timeout is None else monotonic() + timeout
+        self._text = text
+        self._deadline = inf if timeout is None else monotonic() + timeout
+        self._closings = client._closings
+        self._has_waited = False
+        self._watch: Watch | None = None
 
-    def call(self, target: Method[Answer], request: Message) -> Answer:
-        return self._client.call(target, request)
+    def request_seconds(self, least: float = REQUEST_SECONDS_MIN) -> float | None:
+        """Return the timeout of a request that begins now."""
+        end = min(self._deadline, inf if self._lease is None else self._lease.lost.expires_at)
+        seconds = min(max(end - monotonic(), least), self._client.options.timeout or inf)
+        return None if seconds == inf else seconds
 
-    def watch(self, request: rpc.WatchCreateRequest) -> WaitingWatch:
-        return WaitingWatch(self._client.open_watch(request), self._lease, self._deadline)
-
-    def wait_change(self, request: rpc.WatchCreateRequest) -> None:
-        """Return at the first change, or if the history is compacted: either way, the keys must be read again."""
-        watch = self.watch(request)
-        try:
-            response = watch.read()
-        finally:
-            watch.close()
-        if response.canceled and not response.compact_revision:
-            raise cancel_error(response)
-
-
-class WaitingWatch:
-    """A watch that ends when the waiter's lease is lost, or its time is over."""
-
-    def __init__(self, watcher: Watcher, lease: Lease | None, deadline: float | None) -> None:
-        self._watcher = watcher
-        self._lease = lease
-        self._deadline = deadline
-
-    def read(self) -> rpc.WatchResponse:
-        """Return the next response. Raise LeaseLost, TimeoutError, Closed."""
+    def read(self, *requests: rpc.RangeRequest) -> tuple[rpc.ResponseHeader, list[rpc.RangeResponse]]:
+        """Read ranges at one revision."""
         while True:
-            if self._lease is not None and self._lease.lost.is_set():
-                raise LeaseLost
-            seconds = LOOK_SECONDS
-            if self._deadline is not None:
-                seconds = min(seconds, self._deadline - monotonic())
-                if seconds <= 0:
-                    raise TimeoutError(HELD_TEXT)
+            seconds = self.request_seconds(LOOK_SECONDS if self._has_waited else REQUEST_SECONDS_MIN)
             try:
-                response = read_watch(self._watcher, seconds)
-            except TimeoutError:
-                continue
-            if response is None:
-                raise Closed
-            return response
+                answer = self._client.call(method.KV_TXN_READ, txn_request([], requests), timeout=seconds)
+                return answer.header, [response.response_range for response in answer.responses]
+            except EtcdError as error:
+                if not self._has_waited:
+                    raise
+                self._outlast(error)
+
+    def watch(self, request: rpc.WatchCreateRequest, after: rpc.ResponseHeader) -> None:
+        """Let `next_change` return the changes after a read."""
+        self.close()
+        self._check()
+        request.start_revision = after.revision + 1
+        self._watch = Watch(self._client.open_watch(request), self._client.space, self._client, resumes=False)
+        self._watch._watcher.state.header = after
+        self._has_waited = True
+
+    def next_change(self, until: float = inf) -> Event | None:
+        """Return the next change; None at that time, or if the keys must be read again."""
+        watch = self._watch
+        assert watch is not None
+        until = min(until, self._deadline) if until < inf else inf  # a last read is better than a timeout
+        try:
+            watch._begin(self.request_seconds(LOOK_SECONDS))
+            while monotonic() < until:
+                self._check()
+                seconds = min(until - monotonic(), self._deadline - monotonic(), LOOK_SECONDS if self._lease else inf)
+                try:
+                    return watch.read(None if seconds == inf else max(seconds, 0.0))
+                except TimeoutError:
+                    continue
+        except Compacted:
+            pass
+        except EtcdError as error:
+            self._outlast(error)
+        return None
 
     def close(self) -> None:
-        self._watcher.close()
+        """End the watch."""
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            watch.close()
+
+    def _outlast(self, error: EtcdError) -> None:
+        if not is_transient(error):
+            raise error
+        self._check(f"the cluster does not answer: {error}")
+        sleep(RETRY_SECONDS)
+
+    def _check(self, cause: str = "") -> None:
+        """Raise if the wait is over."""
+        if self._client._closings != self._closings:
+            raise Closed
+        if self._lease is not None and self._lease.lost.is_set():
+            raise LeaseLost
+        if monotonic() >= self._deadline:
+            raise TimeoutError(cause or self._text)

@@ -83,13 +83,13 @@ def test_streams_that_start_together_share_a_token(monkeypatch: pytest.MonkeyPat
 
         async def authenticate(timeout: float | None) -> None:
             await asyncio.sleep(0)
-            client._token = next(tokens)
+            client._login.token = next(tokens)
 
         async def connect(deadline: float | None) -> Connected:
             return connected
 
         monkeypatch.setattr(client, "authenticate", authenticate)
-        monkeypatch.setattr(client, "_connected", connect)
+        monkeypatch.setattr(client, "connected", connect)
         await asyncio.gather(*(client.open_stream(b"") for _ in range(5)))
         await client.open_stream(b"")
 

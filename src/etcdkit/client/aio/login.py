@@ -1,0 +1,71 @@
+"""One login for all threads, event loops, watches and leases of a client.
+
+A member needs a tenth of a second of CPU to check a password. So the login runs in the background: a caller whose time
+is over leaves it running, and the next caller waits for the same one.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
+from etcdkit.client.rpc.aio import AsyncLogin
+from etcdkit.client.rpc.errors import with_reason
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.aio import AsyncRpcClient
+
+# Long enough for a member at which hundreds of clients log in at once.
+LOGIN_SECONDS: Final = 60.0
+# How soon a waiting caller notices the end of its time, or of its client.
+LOOK_SECONDS: Final = 0.05
+
+
+class _Attempt:
+    def __init__(self) -> None:
+        self.is_over = AsyncFlag()
+        self.error: EtcdError | None = None
+        self.work: AsyncBackground | None = None
+
+
+class AsyncSharedLogin(AsyncLogin):
+    """The token of a client."""
+
+    def __init__(self, connections: AsyncConnections) -> None:
+        super().__init__(None)
+        self._connections = connections
+        self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
+
+    async def renew(self, client: AsyncRpcClient, deadline: float | None) -> None:
+        await client.connected(deadline)  # if no member can be reached, this says why
+        home, own = current_home(), _Attempt()
+        attempt = self._attempts.setdefault(home, own)
+        if attempt is own:
+            try:
+                own.work = AsyncBackground(partial(self._log_in, home, own), "login")
+            except RuntimeError:  # no thread can start while the interpreter ends
+                del self._attempts[home]
+                return await super().renew(client, deadline)
+        while not await attempt.is_over.wait_for(LOOK_SECONDS):
+            await client.connected(deadline)
+        if (error := attempt.error) is not None:
+            raise with_reason(type(error)(error.text, error.code), error.reason)
+
+    async def close(self) -> None:
+        """End the login that runs."""
+        attempt = self._attempts.pop(current_home(), None)
+        if attempt is not None and attempt.work is not None:
+            await attempt.work.stop()
+            attempt.is_over.set()
+
+    async def _log_in(self, home: object, attempt: _Attempt, stopping: AsyncFlag) -> None:
+        try:
+            if self.token is None:
+                await self._connections.current().authenticate(LOGIN_SECONDS)
+        except EtcdError as error:
+            attempt.error = error
+        finally:
+            self._attempts.pop(home, None)
+            attempt.is_over.set()

@@ -1,0 +1,104 @@
+"""The places of a lock, a semaphore or an election: keys `name/<lease in hex>`, in the order of their creation.
+
+The layout is that of `rpc.queue` and of Go's clients. Unlike them, it does not count other keys below `name/`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncGenerator
+from contextlib import closing
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.client.aio.hold import AsyncHold
+from etcdkit.client.aio.waiting import AsyncWait
+from etcdkit.client.errors import LeaseLost
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.pb import rpc_pb2 as rpc
+
+if TYPE_CHECKING:
+    from etcdkit.client.aio.client import AsyncClient
+    from etcdkit.client.values import KeyValue
+    from etcdkit.pb import kv_pb2
+
+# Each further page, which only other keys make necessary, is larger by the factor, up to the limit.
+PAGE_GROWTH: Final = 8
+PAGE_KEYS_MAX: Final = 1_000
+_GRANTED_ID: Final = re.compile(rb"[0-9a-f]{15,16}")
+
+
+def is_place(prefix: bytes, kv: KeyValue | kv_pb2.KeyValue) -> bool:
+    """A place that was overwritten without its lease still counts: its holder believes that it holds it."""
+    name = kv.key[len(prefix) :]
+    return (kv.lease != 0 and name == b"%x" % kv.lease) or (kv.version > 1 and _GRANTED_ID.fullmatch(name) is not None)
+
+
+async def read_places(
+    wait: AsyncWait, prefix: bytes, count: int, own: tuple[bytes, int] | None = None
+) -> tuple[rpc.ResponseHeader, list[kv_pb2.KeyValue]]:
+    """Return the first `count` places; with `own` key and revision, those right before it. The header is the oldest.
+
+    Raise LeaseLost if the own place is gone.
+    """
+    order = rpc.RangeRequest.DESCEND if own else rpc.RangeRequest.ASCEND
+    request = range_request(prefix, prefix=True, limit=count, sort_order=order, sort_target=rpc.RangeRequest.CREATE)
+    request.max_create_revision = own[1] - 1 if own else 0
+    checks = [range_request(own[0], keys_only=True)] if own else []
+    headers, places = [], []
+    while True:
+        header, (page, *checked) = await wait.read(request, *checks)
+        if own and [kv.create_revision for kv in checked[0].kvs] != [own[1]]:
+            raise LeaseLost
+        headers.append(header)
+        places += [kv for kv in page.kvs if is_place(prefix, kv)]
+        if len(places) >= count or len(page.kvs) < request.limit:
+            return headers[0], places[:count]
+        if own:
+            request.max_create_revision = page.kvs[-1].create_revision - 1
+        else:
+            request.min_create_revision = page.kvs[-1].create_revision + 1
+        request.limit = min(request.limit * PAGE_GROWTH, PAGE_KEYS_MAX)
+
+
+class AsyncPlace(AsyncHold):
+    """One of the first `limit` places."""
+
+    def __init__(self, client: AsyncClient, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
+        super().__init__(client, ttl)
+        self._prefix = name + b"/"
+        self._limit = limit
+        self._value = value
+
+    async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
+        key = self._prefix + b"%x" % self._lease.id
+        entry = put_request(key, self._value, lease=self._lease.id)
+        request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
+        answer = await self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+        revision = answer.header.revision
+        if not answer.succeeded:
+            revision = answer.responses[0].response_range.kvs[0].create_revision
+        while True:
+            header, ahead = await read_places(wait, self._prefix, self._limit, (key, revision))
+            if len(ahead) < self._limit:
+                return key, revision
+            # At a lock, each release wakes only the next waiter.
+            watched = ahead[0].key if self._limit == 1 else self._prefix
+            wait.watch(watch_request(watched, prefix=self._limit > 1, filters=[rpc.WatchCreateRequest.NOPUT]), header)
+            await wait.next_change()
+
+
+async def follow_first(client: AsyncClient, prefix: bytes) -> AsyncGenerator[KeyValue | None, None]:
+    """Yield the first place, or None, and again after each change. The same may come twice in a row."""
+    shown_prefix = prefix[len(client.space.namespace) :]
+    with closing(AsyncWait(client)) as wait:
+        while True:
+            header, places = await read_places(wait, prefix, 1)
+            first = client.space.kv(places[0]) if places else None
+            yield first
+            wait.watch(watch_request(prefix, prefix=True), header)
+            while (event := await wait.next_change()) is not None:
+                if event.kv.key == first.key if first else is_place(shown_prefix, event.kv):
+                    if event.is_delete:
+                        break
+                    yield (first := event.kv)

@@ -1,0 +1,72 @@
+# Generated from client/aio/login.py by tools/generate_sync_client.py. Do not edit.
+"""One login for all threads, event loops, watches and leases of a client.
+
+A member needs a tenth of a second of CPU to check a password. So the login runs in the background: a caller whose time
+is over leaves it running, and the next caller waits for the same one.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc.client import Login
+from etcdkit.client.rpc.errors import with_reason
+from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
+
+if TYPE_CHECKING:
+    from etcdkit.client.rpc.client import RpcClient
+
+# Long enough for a member at which hundreds of clients log in at once.
+LOGIN_SECONDS: Final = 60.0
+# How soon a waiting caller notices the end of its time, or of its client.
+LOOK_SECONDS: Final = 0.05
+
+
+class _Attempt:
+    def __init__(self) -> None:
+        self.is_over = Flag()
+        self.error: EtcdError | None = None
+        self.work: Background | None = None
+
+
+class SharedLogin(Login):
+    """The token of a client."""
+
+    def __init__(self, connections: Connections) -> None:
+        super().__init__(None)
+        self._connections = connections
+        self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
+
+    def renew(self, client: RpcClient, deadline: float | None) -> None:
+        client.connected(deadline)  # if no member can be reached, this says why
+        home, own = current_home(), _Attempt()
+        attempt = self._attempts.setdefault(home, own)
+        if attempt is own:
+            try:
+                own.work = Background(partial(self._log_in, home, own), "login")
+            except RuntimeError:  # no thread can start while the interpreter ends
+                del self._attempts[home]
+                return super().renew(client, deadline)
+        while not attempt.is_over.wait_for(LOOK_SECONDS):
+            client.connected(deadline)
+        if (error := attempt.error) is not None:
+            raise with_reason(type(error)(error.text, error.code), error.reason)
+
+    def close(self) -> None:
+        """End the login that runs."""
+        attempt = self._attempts.pop(current_home(), None)
+        if attempt is not None and attempt.work is not None:
+            attempt.work.stop()
+            attempt.is_over.set()
+
+    def _log_in(self, home: object, attempt: _Attempt, stopping: Flag) -> None:
+        try:
+            if self.token is None:
+                self._connections.current().authenticate(LOGIN_SECONDS)
+        except EtcdError as error:
+            attempt.error = error
+        finally:
+            self._attempts.pop(home, None)
+            attempt.is_over.set()
