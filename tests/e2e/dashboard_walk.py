@@ -67,7 +67,7 @@ def try_functions(page: Page) -> None:
     binary = b64encode(b"a\0\\\xff").decode()
     assert call(page, "text", "showKey", binary) == "a\\x00\\x5c\\xff"
     assert call(page, "text", "readKey", "a\\x00\\x5c\\xff") == binary
-    assert call(page, "text", "showSize", 1536) == "1.5 KB" and call(page, "text", "showSeconds", 3700) == "1 h 1 min"
+    assert call(page, "text", "showSize", 1500) == "1.5 kB" and call(page, "text", "showSeconds", 3700) == "1 h 1 min"
 
 
 def change_keys(page: Page, client: RpcClient) -> None:

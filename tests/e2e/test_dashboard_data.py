@@ -244,3 +244,16 @@ def test_an_import_that_is_cut_off_says_how_far_it_came(page, kv, tmp_path):
     said = import_file(page, tmp_path / "keys.jsonl", content)
     assert said.startswith("Stopped at line 51:") and "50 keys written" in said and len(stored(kv)) == 50
     assert import_file(page, tmp_path / "again.jsonl", content) == "98 keys written, 50 keys left as they were."
+
+
+def test_all_holders_of_a_semaphore_are_shown_as_such(page, running):
+    client = running[1]
+    leases = [client.lease.grant(600).ID for _ in range(3)]
+    for lease in leases:
+        client.kv.put(b"slots/%x" % lease, b"semaphore of 2", lease=lease)
+
+    walk.go(page, "leases")
+    page.wait_text("A semaphore for 2 holders.")
+
+    lines = page.run("[...document.querySelectorAll('.lock p:has(.tag)')].map(line => line.textContent)")
+    assert lines == [f"held by lease {leases[0]:x}, lease {leases[1]:x}", f"waiting lease {leases[2]:x}"]

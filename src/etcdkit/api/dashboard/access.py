@@ -95,16 +95,32 @@ async def explain_access(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
     return allowed
 
 
+async def list_rights(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
+    """Return what the page may offer to a user: all, or the sorted ranges of keys to read and to write."""
+    name = fields.text("name")
+    if await _is_enabled(calls) is False or ROOT in (await _read_user(calls, name))["roles"]:
+        return {"may_all": True}
+    permissions = await _list_permissions(calls, name)
+    return {
+        "may_all": False,
+        "read": [[*map(encode, each)] for each in _ranges_of(permissions, auth_pb2.Permission.WRITE)],
+        "write": [[*map(encode, each)] for each in _ranges_of(permissions, auth_pb2.Permission.READ)],
+    }
+
+
 async def list_readable_ranges(calls: ClusterCalls, name: str) -> list[tuple[bytes, bytes]]:
     """Return start and end of the ranges that a user's roles may read, sorted. The end ZERO_BYTE means: no end."""
+    return _ranges_of(await _list_permissions(calls, name), auth_pb2.Permission.WRITE)
+
+
+async def _list_permissions(calls: ClusterCalls, name: str) -> list[auth_pb2.Permission]:
     roles = (await calls.call(method.USER_GET, rpc.AuthUserGetRequest(name=name.encode()))).roles
     answers = await asyncio.gather(*(calls.call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)) for role in roles))
-    return sorted(
-        (permission.key, permission.range_end or permission.key + ZERO_BYTE)
-        for answer in answers
-        for permission in answer.perm
-        if permission.permType != auth_pb2.Permission.WRITE
-    )
+    return [permission for answer in answers for permission in answer.perm]
+
+
+def _ranges_of(permissions: list[auth_pb2.Permission], left_out: int) -> list[tuple[bytes, bytes]]:
+    return sorted((it.key, it.range_end or it.key + ZERO_BYTE) for it in permissions if it.permType != left_out)
 
 
 def _covers(permission: auth_pb2.Permission, key: bytes) -> bool:

@@ -1,12 +1,14 @@
 """Leases with the time that they have left, and the locks and elections that hang on them.
 
 A lock is a queue of keys `name/<lease in hexadecimal>`; the one that was created first has it. So do `etcdctl lock`,
-the Lock and Election services, and Go's package concurrency.
+the Lock and Election services, and Go's package concurrency. A semaphore of the Python client has its limit in the
+values of these keys.
 """
 
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
@@ -18,26 +20,37 @@ from etcdkit.client.rpc.request import range_request
 from etcdkit.pb import rpc_pb2 as rpc
 
 LEASES_MAX: Final = 200
+# Each lease costs a call to the leader.
+LEASES_SEARCHED_MAX: Final = 1000
 KEYS_SHOWN_MAX: Final = 20
 # A lease that expired while it was asked for.
 _GONE: Final = -1
+_SEMAPHORE: Final = re.compile(rb"semaphore of ([1-9][0-9]{0,8})")
 
 
 async def list_leases(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
-    """Return up to LEASES_MAX leases, those that end first at the top, and the queues among their keys."""
-    leases = (await calls.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest())).leases
-    found = await asyncio.gather(*(_ask(calls, lease.ID) for lease in leases[:LEASES_MAX]))
+    """Return up to LEASES_MAX leases, those that end first at the top, and the queues. With `lease`, only that one."""
+    if fields.text("lease"):
+        ids = [fields.id("lease", most=INT64_MAX)]
+    else:
+        ids = [lease.ID for lease in (await calls.call(method.LEASE_LEASES, rpc.LeaseLeasesRequest())).leases]
+    found: list[rpc.LeaseTimeToLiveResponse] = []
+    hidden: set[int] = set()
+    for start in range(0, min(len(ids), LEASES_SEARCHED_MAX), LEASES_MAX):
+        found += await asyncio.gather(*(_ask(calls, lease, hidden) for lease in ids[start : start + LEASES_MAX]))
     living = sorted((answer for answer in found if answer.TTL != _GONE), key=lambda answer: (answer.TTL, answer.ID))
-    queues = await asyncio.gather(*(_read_queue(calls, name) for name in _find_queues(living)))
+    names = [] if fields.text("lease") else _find_queues(living)
+    queues = await asyncio.gather(*(_read_queue(calls, name) for name in names))
     return {
-        "count": len(leases),
-        "leases": [_describe(answer) for answer in living],
+        "count": len(ids),
+        "searched": len(found) - len(hidden),  # the leases among whose keys locks were looked for
+        "leases": [{**_describe(answer), "has_hidden_keys": answer.ID in hidden} for answer in living[:LEASES_MAX]],
         "locks": [queue for queue in queues if queue is not None],
     }
 
 
-async def _ask(calls: ClusterCalls, lease: int) -> rpc.LeaseTimeToLiveResponse:
-    """Return the lease; without its keys if the user may not read one of them."""
+async def _ask(calls: ClusterCalls, lease: int, hidden: set[int]) -> rpc.LeaseTimeToLiveResponse:
+    """Return the lease; without its keys if the user may not read one of them, and then add it to `hidden`."""
     try:
         return await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
     except EtcdError as error:
@@ -45,6 +58,7 @@ async def _ask(calls: ClusterCalls, lease: int) -> rpc.LeaseTimeToLiveResponse:
             return rpc.LeaseTimeToLiveResponse(ID=lease, TTL=_GONE)
         if error.text != PermissionDenied.text:
             raise
+    hidden.add(lease)
     return await calls.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=lease))
 
 
@@ -74,8 +88,10 @@ async def _read_queue(calls: ClusterCalls, name: bytes) -> dict[str, Any] | None
     if not places:
         return None
     places.sort(key=lambda pair: pair.create_revision)
+    marks = [mark for pair in places if (mark := _SEMAPHORE.fullmatch(pair.value))]
     return {
         "name": encode(name),
+        "limit": int(marks[0][1]) if marks else None,  # of a semaphore
         "places": [
             {"lease": f"{pair.lease:x}", "value": encode(pair.value), "key": encode(pair.key)} for pair in places
         ],

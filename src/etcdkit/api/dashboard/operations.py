@@ -26,6 +26,7 @@ READS: Final[Mapping[str, Answering]] = {
     "leases": leases.list_leases,
     "access": access.list_access,
     "may": access.explain_access,
+    "rights": access.list_rights,
     "top": top.list_top,
 }
 CHANGES: Final[Mapping[str, Answering]] = {

@@ -15,8 +15,9 @@ from etcdkit.api.dashboard.streams import json_line
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import range_request
-from etcdkit.client.usage.scan import ALL_KEYS, UsageScan
+from etcdkit.client.usage.scan import ALL_KEYS, UsageScan, is_filled_by_history
 from etcdkit.client.usage.tally import UsageRow, UsageTally
+from etcdkit.pb import rpc_pb2 as rpc
 
 ROWS_DEFAULT: Final = 50
 ROWS_MAX: Final = 1000
@@ -44,7 +45,12 @@ async def measure_usage(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[b
     report = tally.report(scan.revision)
     rows = [{"name": encode(row.name), "is_key": row.is_key, **_sums(row)} for row in report.rows]
     sums = {"rest": {"rows": report.rest_rows, **_sums(report.rest)}, "total": _sums(report.total)}
-    yield json_line({"revision": report.revision, "is_partial": is_partial, "rows": rows, **sums})
+    last = {"revision": report.revision, "is_partial": is_partial, "rows": rows, **sums}
+    if not (tally.prefix or is_partial):
+        in_use = (await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())).dbSizeInUse
+        if is_filled_by_history(report.total, in_use):
+            last["bytes_with_history"] = in_use
+    yield json_line(last)
 
 
 async def _is_refused(calls: ClusterCalls, prefix: bytes, user: str) -> bool:

@@ -3,6 +3,7 @@ from __future__ import annotations
 from base64 import b64decode
 from pathlib import Path
 
+from etcdkit.api.dashboard import leases
 from etcdkit.api.dashboard.leases import list_leases, revoke_lease
 from etcdkit.api.dashboard.member_calls import MemberCalls
 from etcdkit.client.rpc import method
@@ -29,5 +30,23 @@ def test_who_holds_a_lock_and_who_waits(tmp_path: Path) -> None:
         await revoke_lease(calls, fields(lease="9"))
         (lock,) = (await list_leases(calls, fields()))["locks"]
         assert [place["lease"] for place in lock["places"]] == ["8"]
+
+    with_member(tmp_path, scenario)
+
+
+def test_locks_are_searched_beyond_the_leases_that_are_shown(tmp_path, monkeypatch):
+    monkeypatch.setattr(leases, "LEASES_MAX", 2)
+
+    async def scenario(calls):
+        for lease in range(1, 6):
+            await calls.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=600 * lease, ID=lease))
+        await calls.call(method.KV_PUT, rpc.PutRequest(key=b"lock/5", lease=5))
+
+        answer = await list_leases(calls, fields())
+        assert (len(answer["leases"]), len(answer["locks"]), answer["searched"], answer["count"]) == (2, 1, 5, 5)
+        assert [lease["id"] for lease in (await list_leases(calls, fields(lease="5")))["leases"]] == ["5"]
+        monkeypatch.setattr(leases, "LEASES_SEARCHED_MAX", 4)
+        answer = await list_leases(calls, fields())
+        assert (answer["searched"], answer["count"]) == (4, 5)
 
     with_member(tmp_path, scenario)

@@ -8,6 +8,7 @@ const BODY_BYTES_MAX = 4 * 1024 * 1024;
 const EXPLANATIONS = {
   "unhealthy cluster":
     "The cluster refuses this until all members have been connected for some seconds. Please try again.",
+  "invalid auth management": "While authentication is on, the user root must exist and have the role root.",
   "permission denied": "Your roles do not allow this (permission denied).",
 };
 

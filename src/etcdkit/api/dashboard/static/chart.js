@@ -51,6 +51,6 @@ export function chart({ title, unit, least, lines }) {
       [0, 0.5, 1].map((part) => svg("path", { d: `M0 ${y(top * part)}H${WIDTH}`, class: "grid" })),
       drawn,
     ),
-    el("div", { class: "scale" }, el("span", {}, `last ${minutes} min`), el("span", {}, `top: ${show(top)}${unit}`)),
+    el("div", { class: "scale" }, el("span", {}, `last ${minutes} min`), el("span", {}, `scale: 0 to ${show(top)}${unit}`)),
   );
 }

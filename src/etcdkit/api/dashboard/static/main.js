@@ -15,6 +15,7 @@ import * as live from "./pages/live.js";
 import * as login from "./pages/login.js";
 import * as top from "./pages/top.js";
 import * as usage from "./pages/usage.js";
+import { loadRights } from "./rights.js";
 import { observe, refresh } from "./state.js";
 import { plural, showName } from "./text.js";
 
@@ -28,6 +29,9 @@ const VIEWS = {
   access: ["Access", access],
   care: ["Care", care],
 };
+
+// Roles are read through the log: without a quorum, the page opens after this time.
+const RIGHTS_WAIT = 2000;
 
 const page = document.getElementById("page");
 let leave = () => {};
@@ -114,6 +118,7 @@ async function start() {
     return;
   }
   refresh();
+  await Promise.race([loadRights(), new Promise((resolve) => setTimeout(resolve, RIGHTS_WAIT))]);
   route();
 }
 
@@ -134,5 +139,8 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault();
   page.focus();
 });
-addEventListener("hashchange", route);
+addEventListener("hashchange", () => {
+  if (!isLoggingIn) loadRights(); // roles may have changed
+  route();
+});
 start();

@@ -75,10 +75,10 @@ export function hexDump(bytes, most = 64 * 1024) {
 }
 
 export function showSize(bytes) {
-  const units = ["B", "KB", "MB", "GB", "TB"];
+  const units = ["B", "kB", "MB", "GB", "TB"];
   let unit = 0;
-  while (bytes >= 1024 && unit < units.length - 1) {
-    bytes /= 1024;
+  while (bytes >= 1000 && unit < units.length - 1) {
+    bytes /= 1000;
     unit += 1;
   }
   return `${unit === 0 || bytes >= 100 ? Math.round(bytes) : Number(bytes.toFixed(1))} ${units[unit]}`;

@@ -82,7 +82,7 @@ function backup(state) {
   return section(
     "Snapshot",
     "A copy of all keys, users and leases. “etcdutl snapshot restore” makes a new cluster of it.",
-    el("div", { class: "fields line" }, field("From", from), save),
+    el("div", { class: "fields line for-root" }, field("From", from), save),
   );
 }
 

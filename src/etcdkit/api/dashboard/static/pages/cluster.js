@@ -74,7 +74,7 @@ function memberRow(member) {
   );
 }
 
-function explain(error) {
+export function explain(error) {
   return /refused|connect|EOF|unavailable|lost/i.test(error) ? "Does not answer. Is it running?" : error;
 }
 

@@ -3,6 +3,7 @@
 import { ask, download } from "../api.js";
 import { confirm, notice, trying } from "../dialog.js";
 import { button, el, field } from "../dom.js";
+import { mayAllBelow, maySomeBelow } from "../rights.js";
 import { plural, showKey } from "../text.js";
 import { importKeys } from "./import.js";
 import { newKey } from "./keys.js";
@@ -10,17 +11,19 @@ import { newKey } from "./keys.js";
 export function showFolder(page, prefix, { changed, go }) {
   const name = showKey(prefix);
   const count = el("p", { class: "soft" }, "Counting …");
+  const mayRead = mayAllBelow("read", prefix);
+  const mayDelete = mayRead && mayAllBelow("write", prefix);
   page.append(
     el("h2", { class: "path" }, name),
     count,
     el(
       "div",
       { class: "actions" },
-      button("New key here", () => newKey(go, name), { class: "change" }),
-      button("Watch changes", () => go(`live/${encodeURIComponent(prefix)}`)),
-      button("Export", () => trying(() => exportKeys(prefix, name))),
-      button("Import …", () => importKeys(changed), { class: "change" }),
-      button("Delete all …", () => deleteAll(prefix, name, changed), { class: "change danger" }),
+      maySomeBelow("write", prefix) && button("New key here", () => newKey(go, name), { class: "change" }),
+      mayRead && button("Watch changes", () => go(`live/${encodeURIComponent(prefix)}`)),
+      mayRead && button("Export", () => trying(() => exportKeys(prefix, name))),
+      maySomeBelow("write", "") && button("Import …", () => importKeys(changed), { class: "change" }),
+      mayDelete && button("Delete all …", () => deleteAll(prefix, name, changed), { class: "change danger" }),
     ),
   );
   ask("count", { prefix }).then(

@@ -3,6 +3,7 @@
 import { ask, session } from "../api.js";
 import { confirm } from "../dialog.js";
 import { button, el, field, icon } from "../dom.js";
+import { maySomeBelow } from "../rights.js";
 import { encodeText, plural, readKey, showKey } from "../text.js";
 import { showFolder } from "./folder.js";
 import { showValue } from "./value.js";
@@ -32,7 +33,7 @@ export function show(page, argument, go) {
   );
   const list = el("div", { class: "tree", role: "tree", "aria-label": "Keys" });
   const detail = el("section", { class: "detail", "aria-live": "off" });
-  const create = button("New key", () => newKey(go), { class: "change" });
+  const create = button("New key", () => newKey(go), { class: "change", hidden: !maySomeBelow("write", "") });
   const panes = el(
     "div",
     { class: "panes" },

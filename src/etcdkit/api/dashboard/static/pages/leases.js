@@ -3,6 +3,7 @@
 import { ask } from "../api.js";
 import { confirm, notice } from "../dialog.js";
 import { button, dataTable, el } from "../dom.js";
+import { may } from "../rights.js";
 import { asText, plural, showKey, showSeconds, toBytes } from "../text.js";
 
 const PAUSE = 5000;
@@ -12,7 +13,11 @@ export function show(page, argument, go) {
   const leases = el("div", {});
   page.append(
     el("h1", {}, "Locks"),
-    el("p", { class: "soft" }, "Locks and elections of etcdctl, the Lock service and Go's concurrency package."),
+    el(
+      "p",
+      { class: "soft" },
+      "Locks, elections and semaphores. A semaphore that does not store its limit looks like a lock.",
+    ),
     locks,
     el("h2", {}, "Leases"),
     leases,
@@ -23,11 +28,7 @@ export function show(page, argument, go) {
     clearTimeout(timer);
     try {
       const answer = await ask("leases");
-      locks.replaceChildren(
-        ...(answer.locks.length
-          ? answer.locks.map((lock) => lockCard(lock, go))
-          : [el("p", { class: "empty-line" }, "Nobody holds a lock.")]),
-      );
+      locks.replaceChildren(...answer.locks.map((lock) => lockCard(lock, go)), lockNote(answer));
       leases.replaceChildren(leaseTable(answer, { load, go }));
     } catch (error) {
       locks.replaceChildren(el("p", { class: "error" }, error.message));
@@ -47,9 +48,15 @@ export function show(page, argument, go) {
   };
 }
 
-function lockCard({ name, places }, go) {
+function lockNote({ locks, count, searched }) {
+  const note = (text) => el("p", { class: "empty-line" }, text);
+  if (searched < count) return note(`Only the keys of ${searched} of ${plural(count, "lease")} were searched for locks.`);
+  return locks.length ? "" : note("Nobody holds a lock.");
+}
+
+function lockCard({ name, limit, places }, go) {
   const who = ({ lease, value, key }) => {
-    const text = asText(toBytes(value));
+    const text = !limit && asText(toBytes(value));
     const label = text ? text.slice(0, 80) : `lease ${lease}`;
     return el(
       "button",
@@ -57,20 +64,15 @@ function lockCard({ name, places }, go) {
       label,
     );
   };
-  const [holder, ...waiting] = places;
+  const list = (some) => some.flatMap((place, at) => [at ? ", " : "", who(place)]);
+  const waiting = places.slice(limit ?? 1);
   return el(
     "article",
     { class: "card lock" },
     el("h3", { class: "mono" }, showKey(name)),
-    el("p", {}, el("span", { class: "tag good" }, "held by"), " ", who(holder)),
-    waiting.length > 0 &&
-      el(
-        "p",
-        {},
-        el("span", { class: "tag" }, "waiting"),
-        " ",
-        waiting.flatMap((place, at) => [at ? ", " : "", who(place)]),
-      ),
+    limit !== null && el("p", { class: "soft" }, `A semaphore for ${plural(limit, "holder")}.`),
+    el("p", {}, el("span", { class: "tag good" }, "held by"), " ", list(places.slice(0, limit ?? 1))),
+    waiting.length > 0 && el("p", {}, el("span", { class: "tag" }, "waiting"), " ", list(waiting)),
   );
 }
 
@@ -106,13 +108,15 @@ function leaseTable({ leases, count }, { load, go }) {
                 showKey(key),
               ),
             )
-          : el("span", { class: "soft" }, "none"),
+          : el("span", { class: "soft" }, lease.has_hidden_keys ? "not for your roles" : "none"),
         lease.key_count > 3 && el("small", {}, `and ${lease.key_count - 3} more`),
       ),
       el(
         "td",
         { class: "end change", "data-head": "" },
-        button("End …", () => revoke(lease, load), { class: "small" }),
+        !lease.has_hidden_keys &&
+          lease.keys.every((key) => may("write", key)) &&
+          button("End …", () => revoke(lease, load), { class: "small" }),
       ),
     ),
   );

@@ -3,6 +3,7 @@
 import { follow } from "../api.js";
 import { button, dataTable, el } from "../dom.js";
 import { valueText } from "../kubernetes.js";
+import { mayAllBelow, readablePrefix } from "../rights.js";
 import { plural, readKey, showKey, toBytes } from "../text.js";
 
 const ROWS_MAX = 500;
@@ -13,7 +14,7 @@ export function show(page, [path], go) {
     class: "mono",
     spellcheck: "false",
     placeholder: "all keys",
-    value: path ? showKey(decodeURIComponent(path)) : "",
+    value: showKey(path ? decodeURIComponent(path) : readablePrefix()),
   });
   const filter = el("input", { type: "search", spellcheck: "false", placeholder: "any text" });
   const status = el("p", { class: "soft status" }, "Connecting …");
@@ -62,6 +63,10 @@ export function show(page, [path], go) {
   async function watch() {
     watching.abort();
     const mine = (watching = new AbortController());
+    if (!mayAllBelow("read", readKey(prefix.value))) {
+      status.textContent = "Type a prefix below which your roles may read all keys.";
+      return;
+    }
     let revision = 0;
     while (!mine.signal.aborted) {
       try {

@@ -3,6 +3,7 @@
 import { ask } from "../api.js";
 import { dataTable, el } from "../dom.js";
 import { showKey, showName, showNumber, showSize } from "../text.js";
+import { explain } from "./cluster.js";
 
 const PAUSE = 5000;
 const showRate = (rate) => (rate > 0 && rate < 0.1 ? "below 0.1" : showNumber(Number(rate.toFixed(rate < 10 ? 1 : 0))));
@@ -51,7 +52,7 @@ export function show(page) {
 function memberCard(member) {
   const card = (...parts) => el("section", { class: "card" }, el("h2", {}, showName(member.name)), parts);
   const note = (text) => el("p", { class: "soft" }, text);
-  if (member.error) return card(note(`No figures: ${member.error}.`));
+  if (member.error) return card(note(`No figures: ${explain(member.error).replace(/\.?$/, ".")}`));
   if (!Object.values(member.total).some(Boolean)) return card(note("No requests."));
   const client = ({ user, address }) => (user ? `${showKey(user)} at ${address}` : address);
   return card(

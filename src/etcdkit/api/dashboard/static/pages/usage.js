@@ -55,8 +55,9 @@ export function show(page, [path, levels], go) {
   return () => measuring.abort();
 }
 
-function summary({ total, revision, is_partial }) {
+function summary({ total, revision, is_partial, bytes_with_history: withHistory }) {
   const sum = `${plural(total.keys, "key")} with ${showSize(total.bytes)}`;
+  if (withHistory) return `${sum}, but the store uses ${showSize(withHistory)}: old revisions fill it. Compact it in Care.`;
   if (is_partial) return `${sum} that your roles may read. Old revisions are not counted.`;
   return `${sum} at revision ${revision}. Old revisions are not counted.`;
 }

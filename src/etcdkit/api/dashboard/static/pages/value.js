@@ -7,6 +7,7 @@ import { button, el } from "../dom.js";
 import { findDraft } from "../drafts.js";
 import { indentJson } from "../json.js";
 import { isKubernetes, readable, valueText } from "../kubernetes.js";
+import { may } from "../rights.js";
 import { asText, hexDump, plural, showKey, showSeconds, showSize, toBytes } from "../text.js";
 import { edit } from "./editor.js";
 
@@ -77,7 +78,7 @@ function view(pair, context) {
   choose(names[0], () =>
     el("pre", { class: "value", tabindex: 0 }, forms[names[0]] || el("span", { class: "soft" }, "(empty)")),
   );
-  const actions = el("div", { class: "actions" });
+  const actions = el("div", { class: "actions", hidden: !may("write", pair.key) });
   if (forms.Text !== undefined) {
     actions.append(button("Edit", () => context.openEditor(pair), { class: "change main" }));
   }
@@ -88,7 +89,7 @@ function view(pair, context) {
 function meta(pair, size) {
   const lease = el("dd", {}, pair.lease ? "…" : "none");
   if (pair.lease) {
-    ask("leases").then(
+    ask("leases", { lease: pair.lease }).then(
       ({ leases }) => {
         const found = leases.find((each) => each.id === pair.lease);
         lease.textContent = found ? `ends in ${showSeconds(found.left)}` : pair.lease;
@@ -164,7 +165,7 @@ function versionEntry(version, before, newest, context) {
     now === null || then === null
       ? el("pre", { class: "value" }, hexDump(toBytes(version.value)))
       : showDiff(then, now),
-    !isNewest && session.may_change && restore,
+    !isNewest && session.may_change && may("write", newest.key) && restore,
   );
 }
 
