@@ -88,3 +88,18 @@ def test_refusals(words, text):
 def test_our_own_commands_take_no_abbreviation_away(word, command, capsys):
     etcdctl([word, "--help"])
     assert f"etcdctl {command} " in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("whose", ["ours", "3.7.4"])
+def test_it_says_when_history_fills_the_store(whose, tmp_path, capsys):
+    def says_so():
+        assert etcdctl([f"--endpoints={member.endpoint}", "usage"]) == 0
+        return "old revisions fill it" in capsys.readouterr().err
+
+    with start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member, RpcClient([member.endpoint]) as client:
+        for number in range(20):
+            client.kv.put(b"/a/%d" % number, bytes(100_000))
+        client.maintenance.defragment()  # so that the size is that of all puts
+        assert not says_so()
+        client.kv.delete(b"/a/", prefix=True)
+        assert says_so()

@@ -87,7 +87,7 @@ class RecentLoad:
         slot = self.current_slots()[-1]
         slot.is_sampled = slot.is_sampled or weight > 1
         rows = [slot.total, _find_row(slot.tables[CLIENTS], client)]
-        if key:
+        if key and key != b"\0":  # a range of all keys begins there
             key, end = key[:PREFIX_BYTES_MAX], 0
             for depth in range(1, DEPTH_MAX + 1):
                 end = key.find(b"/", end or 1) + 1 or end  # a slash at the start ends no folder

@@ -393,3 +393,22 @@ def test_a_websocket_cannot_choose_its_address(tmp_path, monkeypatch):
             await stream.recv()
 
     assert brief(audited(tmp_path, scenario, audit_log_reads=True), "method", "host") == [("Watch/Watch", None)]
+
+
+def test_refusals_of_the_gateway_itself(tmp_path):
+    async def scenario(member):
+        assert (await member.http("POST", "/v3/kv/put", b'{"value":SECRET'))[0] == 400
+        assert (await member.http("POST", "/v3/kv/range", b"{"))[0] == 400
+        await member.enable_auth()
+        sent = asyncio.Queue()
+        scope = {"type": "http", "scheme": "https", "method": "POST", "path": "/v3/kv/deleterange", "headers": []}
+        scope |= {"client": ("127.0.0.1", 1), "state": {"common_name": "alice"}}
+        await member.etcd._services._web.clients_app(scope, None, sent.put)
+        assert sent.get_nowait()["status"] == 400
+
+    lines = [line for line in audited(tmp_path, scenario, client_cert_auth=True) if "api" in line]
+
+    assert brief(lines, "api", "method", "result", "certificate") == [
+        ("gateway", "KV/Put", "failed", None),
+        ("gateway", "KV/DeleteRange", "denied", "alice"),
+    ]

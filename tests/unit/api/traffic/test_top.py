@@ -33,6 +33,13 @@ def test_prefixes_at_each_depth():
         assert [prefix for table in load.current_slots()[0].tables[1:] for _, prefix in table] == prefixes
 
 
+def test_a_range_of_all_keys_has_no_prefix():
+    load = RecentLoad(lambda: 0.0)
+    count(load, b"\0")
+
+    assert [len(table) for table in load.current_slots()[0].tables] == [1, 0, 0, 0, 0]
+
+
 def test_the_last_minute_is_kept_and_no_more_than_seventy_seconds():
     now = [5.0]
     load = RecentLoad(lambda: now[0])

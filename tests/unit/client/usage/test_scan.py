@@ -1,6 +1,6 @@
 import pytest
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, PermissionDenied, RequestTooManyRequests
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import delete_request, put_request, txn_request
 from etcdkit.client.usage import scan as scanning
@@ -8,6 +8,7 @@ from etcdkit.client.usage.scan import UsageScan
 from etcdkit.client.usage.tally import UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.unit.api.dashboard.one_member import with_member
+from tests.unit.event_loop import run
 
 
 async def put_all(calls, keys, value=b"v"):
@@ -85,3 +86,16 @@ def test_a_compaction_ends_the_scan_with_its_reason(tmp_path):
             await anext(steps)
 
     with_member(tmp_path, scenario)
+
+
+def test_a_read_that_the_limits_refuse_is_repeated():
+    answers = [RequestTooManyRequests(), rpc.RangeResponse(), RequestTooManyRequests(), PermissionDenied()]
+
+    async def read(request):
+        answer = answers.pop(0)
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
+    with pytest.raises(PermissionDenied):
+        run(anext(UsageScan(read, UsageTally(b"", depth=1, delimiter=b"/", rows_max=1)).run()))

@@ -13,6 +13,7 @@ from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.usage.scan import UsageScan, is_filled_by_history
 from etcdkit.client.usage.tally import UsageReport, UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
@@ -23,29 +24,12 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "usage command accepts at most one argument: a prefix")
     session.settle()
     tally = make_tally(session.flags, b"".join(session.arguments))
-    report = asyncio.run(_scan(session, tally))
+    report, note = asyncio.run(_scan(session, tally))
     print_report(report, session.format, has_history=False, is_hex=session.hex)
-    if not tally.prefix:
-        _tell_history(session, report)
+    session.print_error(note)
 
 
-def _tell_history(session: Session, report: UsageReport) -> None:
-    try:
-        in_use = session.client().call(method.MAINTENANCE_STATUS, rpc.StatusRequest()).dbSizeInUse
-    except EtcdError as error:
-        session.print_error(
-            f"Old revisions are not counted, and the store's size is unknown: {safe_text(error.text)}\n"
-        )
-        return
-    if is_filled_by_history(report.total, in_use):
-        session.print_error(
-            f"The store uses {human_bytes(in_use)}, its keys only {human_bytes(report.total.size_bytes)}: "
-            "old revisions fill it.\n"
-            "`etcdutl snapshot usage` shows them by prefix, and `etcdctl compaction` removes them.\n"
-        )
-
-
-async def _scan(session: Session, tally: UsageTally) -> UsageReport:
+async def _scan(session: Session, tally: UsageTally) -> tuple[UsageReport, str]:
     """--command-timeout limits each read, not all of them together."""
     client = session.make_async_client()
     scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
@@ -53,8 +37,22 @@ async def _scan(session: Session, tally: UsageTally) -> UsageReport:
         with closing(ProgressLine()) as progress:
             async for _ in scan.run():
                 progress.show(f"read {scan.done} of {scan.total} keys")
+        report = tally.report(scan.revision)
+        return report, "" if tally.prefix else await _describe_history(client, report)
     except EtcdError as error:
         raise Exit(ERROR, safe_text(error.text)) from None
     finally:
         await client.close()
-    return tally.report(scan.revision)
+
+
+async def _describe_history(client: AsyncRpcClient, report: UsageReport) -> str:
+    """Return a note if old revisions fill the store, or if that is unknown."""
+    try:
+        in_use = (await client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())).dbSizeInUse
+    except EtcdError as error:
+        return f"Old revisions are not counted, and the size of the store is unknown: {safe_text(error.text)}\n"
+    if not is_filled_by_history(report.total, in_use):
+        return ""
+    sizes = f"The store uses {human_bytes(in_use)}, its keys only {human_bytes(report.total.size_bytes)}"
+    advice = "`etcdutl snapshot usage` shows them by prefix, and `etcdctl compaction` removes them."
+    return f"{sizes}: old revisions fill it.\n{advice}\n"
