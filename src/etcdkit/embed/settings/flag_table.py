@@ -137,7 +137,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("backend-batch-limit", "int", "0", MEMBER, WORKS, "Most operations between two commits of the store (0: 10000)."),
     ServerFlag("max-txn-ops", "uint", "128", MEMBER, WORKS, "Most operations in one transaction."),
     ServerFlag("max-request-bytes", "uint", "1572864", MEMBER, WORKS, "Largest request accepted from a client, in bytes."),
-    ServerFlag("max-concurrent-streams", "uint32", "4294967295", MEMBER, WORKS, "Streams that one client connection may have open at a time (0: no limit)."),
+    ServerFlag("max-concurrent-streams", "uint32", "4294967295", MEMBER, WORKS, "Streams that one client connection may have open at a time (0 or more than 16384: 16384)."),
     ServerFlag("enable-grpc-gateway", "bool", "true", MEMBER, WORKS, "Serve the JSON form of the gRPC API."),
     ServerFlag("grpc-keepalive-min-time", "duration", "5s", MEMBER, WORKS, "Shortest time that a client should leave between two pings (0s: 5m)."),
     ServerFlag("grpc-keepalive-interval", "duration", "2h", MEMBER, WORKS, "Time between two pings from server to client, at least 1s (0s: 2h)."),

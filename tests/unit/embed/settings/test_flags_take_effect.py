@@ -96,7 +96,7 @@ def test_number_of_streams(member: RunningEtcd, usual: RunningEtcd) -> None:
             payload = read_until(sock, SETTINGS)[3]
         entries = dict(struct.iter_unpack(">HI", payload))
         announced[running] = entries[SETTINGS_MAX_CONCURRENT_STREAMS]
-    assert announced == {member: 7, usual: 4_294_967_295}
+    assert announced == {member: 7, usual: 16_384}
 
 
 def test_the_gateway(member: RunningEtcd, usual: RunningEtcd) -> None:
