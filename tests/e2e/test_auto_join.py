@@ -230,6 +230,69 @@ def test_the_only_listed_member_founds_nothing_while_another_calls_it(tmp_path):
         assert not (first.data_dir / "member/wal").exists()
 
 
+def test_a_second_cluster_stops_for_good_and_its_member_returns_as_the_error_says(tmp_path):
+    with Site(tmp_path, listed=1) as site:
+        first, *others = site.machines[:3]
+        site.found()
+        first.wait_for_log(f'"unlisted":"m2={others[0].peer_url},m3={others[1].peer_url}"')
+        with site.client() as client:
+            wait_until(lambda: client.kv.put(b"k", b"first"))
+        for machine in others:
+            machine.wait_for_log("is a voter")
+        for machine in others:
+            machine.running.kill()
+        first.wipe()
+        first.start()
+        first.wait_for_log("serving client traffic")
+
+        for machine in others:
+            machine.start()
+        assert first.running.process.wait(PATIENCE_SECONDS) == 1
+        first.wait_for_log("has founded a second cluster")
+        first.start()
+        assert first.running.process.wait(PATIENCE_SECONDS) == 1
+        first.wait_for_log("has founded a second cluster")
+        assert "serving" not in first.log[first.log_offset :]
+
+        first.wipe()
+        site.listed = 3
+        first.start()
+        first.wait_for_log("is a voter")
+        with site.client(first) as client:
+            assert wait_until(lambda: client.kv.get(b"k")).kvs[0].value == b"first"
+        assert "lacks members" not in first.log[first.log_offset :]
+
+
+def test_a_volume_that_returns_too_late_fails_the_start_and_names_the_way_out(tmp_path):
+    with Site(tmp_path) as site:
+        late = site.machines[0]
+        old = site.found()["m1"]
+        late.running.kill()
+        volume = late.data_dir.rename(tmp_path / "volume")
+        late.start()
+        site.wait_for_voters(3, without=old)
+        late.wipe()
+        volume.rename(late.data_dir)
+
+        late.start()
+
+        assert late.running.process.wait(PATIENCE_SECONDS) == 1
+        late.wait_for_log(f"the data in {late.data_dir} is outdated")
+
+
+def test_a_member_without_auto_join_shows_its_token(tmp_path):
+    with Site(tmp_path, listed=1) as site:
+        production, staging = site.machines[:2]
+        production.flags = ["--initial-cluster-token=production"]
+        staging.flags.append("--initial-cluster-token=staging")
+
+        production.start()
+        staging.start()
+
+        staging.wait_for_log("has another --initial-cluster-token")
+        assert list(site.wait_for_voters(1)) == ["m1"]
+
+
 @pytest.mark.parametrize("version", ["3.5.36", "3.6.17", "3.7.4"])
 def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
     with Site(tmp_path, "https") as site:

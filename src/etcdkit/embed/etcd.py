@@ -23,10 +23,10 @@ from typing import Any
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
-from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.advertised import with_real_ports
-from etcdkit.embed.auto_join.tickets import TicketFile, give_up_ticket
+from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.certificate_log import log_expiries
 from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.embed.discovery.identity import decide_identity
@@ -38,6 +38,7 @@ from etcdkit.embed.memory_lock import lock_memory
 from etcdkit.embed.open_server import open_server
 from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_guard import warn_of_open_v2
@@ -86,8 +87,15 @@ class Etcd:
         )
         try:
             await self._start(tls)
-        except BaseException:
+        except BaseException as error:
             await self.stop()
+            if self.config.auto_join and isinstance(error, MemberRemoved):
+                # A failure, unlike in etcd: this command line is meant to give a working member at each start.
+                raise StartError(
+                    f"--auto-join: {error}, so the data in {self.config.member_path.parent} is outdated. That also "
+                    "happens if it started once while this volume was missing. Move that directory away and start "
+                    "again: the member then joins with a new id"
+                ) from error
             raise
 
     async def _start(self, tls: MemberTls) -> None:
@@ -113,6 +121,10 @@ class Etcd:
         self._watch_over_callbacks(server.raft_loop)
         await server.start(services.listener)
         server.tasks.start(log_expiries(tls.find_expiries, log))
+        if config.auto_join:
+            from etcdkit.embed.auto_join.former_cluster import watch_for_former_cluster
+
+            server.tasks.start(watch_for_former_cluster(server, TicketFile(config.member_path), tls.fetch, log))
         await self._listeners.listen_to_peers()
         log_serving(log, config, local_member_id=format_id(server.member_id))
         if config.initial_election_tick_advance:
@@ -124,8 +136,9 @@ class Etcd:
         warn_of_open_v2(server, config)
         await self._listeners.listen_to_clients()
         if config.auto_join:
-            from etcdkit.embed.auto_join.start import become_voter
+            from etcdkit.embed.auto_join.start import become_voter, warn_of_unlisted
 
+            server.tasks.start(warn_of_unlisted(server, config))
             await become_voter(server, config, tls)
 
     async def _find_identity(self, tls: MemberTls) -> Identity:
@@ -134,8 +147,13 @@ class Etcd:
             from etcdkit.embed.auto_join.start import find_place
 
             return await find_place(self.config, self._log, tls, self._listeners)
+        tickets = TicketFile(self.config.member_path).load() if self.config.has_wal else Tickets()
+        if self.config.auto_join and tickets.former_cluster:
+            from etcdkit.embed.auto_join.former_cluster import SecondCluster
+
+            raise SecondCluster(tickets.former_cluster)
         identity = await decide_identity(self.config, self._log, tls.fetch)
-        return replace(identity, joined_version=TicketFile(self.config.member_path).load().version)
+        return replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:
         """Make exceptions of callbacks end the member; by default the loop only logs them."""

@@ -18,15 +18,15 @@ from etcdkit.api.ops.peer_leases import lease_routes
 from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
-from etcdkit.embed.auto_join.survey import founder_routes
+from etcdkit.embed.auto_join.survey import survey_route
 from etcdkit.server.membership.leader_placement import RANK_PATH
 from etcdkit.server.membership.v2_agreement import V2_INDEX_PATH
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
 
 
-def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
-    """Return the application for requests of other members. `founders`: see `auto_join.tickets`."""
+def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | None = None) -> ASGIApp:
+    """Return the application for requests of other members. `founders`, `token`: see `auto_join.survey`."""
 
     async def promote(member_id: int) -> Sequence[dict[str, object]]:
         return _records(await server.cluster.reconfiguration.promote_as_leader(member_id))
@@ -64,7 +64,7 @@ def build_peer_api(server: Server, founders: Sequence[str] = ()) -> ASGIApp:
         [
             *lease_routes(server.leases.primary),
             *member_routes(handlers, server.log),
-            *founder_routes(founders),
+            survey_route(founders, token),
             Route(RANK_PATH, tell_rank),
             Route(V2_INDEX_PATH, report_v2_index),
         ],

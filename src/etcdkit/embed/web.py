@@ -13,6 +13,7 @@ from etcdkit.api.ops.app import build_metrics_app, build_ops_app
 from etcdkit.api.ops.middleware import HttpMiddleware
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.plain import PlainKeys
+from etcdkit.base.ids import compute_member_id
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.dashboard import add_dashboard, make_peer_channels
 from etcdkit.embed.grpc_methods import GrpcApi
@@ -54,7 +55,9 @@ class Web:
             socket_prefixes=SOCKET_PREFIXES if config.enable_grpc_gateway else (),
             plain=plain,
         )
-        self.peers_app = build_peer_api(server, TicketFile(config.member_path).load().founders)
+        self.peers_app = build_peer_api(
+            server, TicketFile(config.member_path).load().founders, _find_token(server, config)
+        )
         self.peers = HttpServer(self.peers_app, loop=loop)
         self.metrics = HttpServer(build_metrics_app(ops, server.log), loop=loop)
 
@@ -68,6 +71,12 @@ class Web:
         for http in (self.clients, self.peers, self.metrics):
             http.abort()
         self._peer_channels.close()
+
+
+def _find_token(server: Server, config: Config) -> str | None:
+    """Return the cluster's token if the flag can be trusted: `member add` and a restart do not need it."""
+    is_founding_id = server.member_id == compute_member_id(config.initial_advertise_peer_urls, config.cluster_token)
+    return config.cluster_token if config.auto_join or is_founding_id else None
 
 
 def _build_client_app(

@@ -31,6 +31,8 @@ TOLD_KINDS = (
     "version",
     "stranded",
     "wipe",
+    "attach",
+    "second",
     "disks lost",
 )
 

@@ -1,4 +1,4 @@
-"""The nemesis of a cluster with --auto-join: to the usual faults it adds wiped disks, and faults in each step.
+"""The nemesis of a cluster with --auto-join: to the usual faults it adds wiped and absent disks, and faults in steps.
 
 It keeps a quorum of disks, except in runs with `loses_quorum`: there it once wipes most disks while the other members
 are down, which is when a second cluster would be founded.
@@ -15,6 +15,7 @@ from etcdkit.sim.nemesis import Nemesis
 
 BOOT_SECONDS: Final = 0.5
 WIPE_SECONDS: Final = 4.0
+ABSENT_SECONDS: Final = 2.0
 # Longer than a founding takes.
 OUTAGE_SECONDS: Final = 5.0
 
@@ -77,12 +78,36 @@ class AutoJoinNemesis(Nemesis):
 
     def _wipe_if_safe(self, machine: Machine) -> None:
         site = self._site
+        if not self._can_spare_disk(machine):
+            return
+        is_late = site.settings.has_late_volumes and site.history.has_had_leader and machine.absent is None
+        if is_late and site.has_valid_disk(machine):
+            site.detach(machine)
+            site.schedule.call_later(self._later(ABSENT_SECONDS), self._attach, machine)
+        else:
+            site.wipe(machine)
+        self._boot_later(machine)
+
+    def _attach(self, machine: Machine) -> None:
+        site, volume = self._site, machine.absent
+        if self._is_stopped or volume is None:
+            return
+        # A removal that is still on its way could take effect after the run has seen all machines as voters.
+        is_removed = any(each.server.membership.is_removed(volume.member_id) for each in site.running())
+        if (is_removed or not volume.is_given_up) and self._can_spare_disk(machine):
+            site.attach(machine)
+            self._boot_later(machine)
+        else:
+            site.schedule.call_later(self._later(BOOT_SECONDS), self._attach, machine)
+
+    def _can_spare_disk(self, machine: Machine) -> bool:
+        site = self._site
         # The configurations of members that are down are not known here.
         are_all_up = site.disks.keys() - {machine.address} <= site.processes.keys()
-        is_last = site.disks.keys() == {machine.address} and site.history.has_had_leader
-        if are_all_up and not is_last and site.has_quorum_of_disks(without=machine.address):
-            site.wipe(machine)
-            self._boot_later(machine)
+        listed = [site.machines[number] for number in range(1, site.settings.members + 1)]
+        is_last = not any(site.has_valid_disk(each) for each in listed if each is not machine)
+        is_needed = is_last and site.history.has_had_leader
+        return are_all_up and not is_needed and site.has_quorum_of_disks(without=machine.address)
 
     def _wipe_most(self) -> None:
         site = self._site

@@ -53,7 +53,7 @@ class SimulatedCluster:
         self.schedule = schedule
         self.trace = trace
         self.history = SharedHistory(lambda: schedule.now)
-        self.network = Network(schedule, trace, random.Random(rng.random()), settings, self.find)
+        self.network = Network(schedule, trace, random.Random(rng.random()), settings, self.find, self.cluster_of)
         self.operations: list[ClientOperation] = []
         self.clients: list[SimulatedClient] = []
         self.watchers: list[WatchClient] = []
@@ -120,6 +120,9 @@ class SimulatedCluster:
 
     def find(self, member: int) -> SimulatedProcess | None:
         return self.processes.get(member)
+
+    def cluster_of(self, member: int) -> int:
+        return CLUSTER_ID
 
     def _find_application(self, host: str) -> tuple[int, tuple[ProcessLoop, Application] | None]:
         member = self._hosts.get(host, 0)

@@ -13,6 +13,7 @@ import json
 import logging
 import random
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -20,6 +21,8 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.invariant import MemberRemoved
+from etcdkit.embed.auto_join.former_cluster import SecondCluster, watch_for_former_cluster
 from etcdkit.embed.auto_join.newcomer import Newcomer
 from etcdkit.embed.auto_join.promotion import wait_promoted
 from etcdkit.embed.auto_join.tickets import Tickets, give_up_ticket
@@ -41,16 +44,27 @@ CLUSTER_PATH: Final = "/cluster"
 CALL_SECONDS_MAX: Final = 3.0
 
 
+@dataclass(kw_only=True)
+class AbsentVolume:
+    member_id: int
+    disk: Disk
+    tickets: Tickets
+    is_given_up: bool = False  # meanwhile its machine has asked for the removal of an id
+
+
 @dataclass(kw_only=True, eq=False)
 class Machine:
     """Implements `tickets.TicketStore`. `number` is that of its host name."""
 
     number: int
-    identity: Identity  # its command line, which never changes
+    identity: Identity  # its command line
     address: int  # on the virtual network: its newest member id
     log: logging.Logger
     tickets: Tickets = field(default_factory=Tickets)
     waiting: WaitingProcess | None = None
+    absent: AbsentVolume | None = None
+    is_off: bool = False
+    is_neighbour: bool = False  # it is meant for another cluster than the first machines
 
     def load(self) -> Tickets:
         return self.tickets
@@ -154,12 +168,22 @@ class JoinedProcess(SimulatedProcess):
         return self._machine.number
 
     async def _run(self, listener: ApiListener) -> None:
-        await super()._run(listener)
-        client = VirtualClusterClient(self._context, self._machine, self.loop)
-        self.server.tasks.start(wait_promoted(self.server, client, self._machine.log))
+        machine, server = self._machine, self.server
+        client = VirtualClusterClient(self._context, machine, self.loop)
+        server.tasks.start(watch_for_former_cluster(server, machine, client.ask, machine.log))
+        with suppress(MemberRemoved, SecondCluster):  # see `_end`
+            await super()._run(listener)
+            server.tasks.start(wait_promoted(server, client, machine.log))
+
+    def _end(self, fatal: Any) -> None:
+        if isinstance(fatal.result(), SecondCluster):
+            self._context.trace.add(self.member_id, "second", "it has founded a second cluster, and stops")
+            self._on_exit(self)
+        super()._end(fatal)
 
     def _build_application(self) -> Application:
-        peer_api = build_peer_api(self.server, self._machine.tickets.founders)
+        machine = self._machine
+        peer_api = build_peer_api(self.server, machine.tickets.founders, machine.identity.initial_cluster_token)
 
         async def serve(scope: Any, receive: Any, send: Any) -> None:
             if scope["path"] != CLUSTER_PATH:

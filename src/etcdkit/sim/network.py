@@ -6,12 +6,14 @@ Rules
     repeated proposal for a new one. Raft must tolerate repeats of all other messages.
   * A snapshot is sent with the database that it was taken from; the sender is told whether it arrived.
   * If an append is lost, the sender is sometimes told (`report_unreachable`), as by a broken connection.
+  * A member with another cluster id than the sender gets nothing, as with the real transport.
 """
 
 from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from functools import partial
 from typing import Final, Protocol
 
 from etcdkit.pb.raft_values import Entry, Message
@@ -52,12 +54,14 @@ class Network:
         rng: random.Random,
         settings: Settings,
         find: Callable[[int], RunningMember | None],
+        cluster_of: Callable[[int], int] = lambda member: 0,
     ) -> None:
         self._schedule = schedule
         self._trace = trace
         self._rng = rng
         self._settings = settings
         self._find = find  # returns the running member of an id, if any
+        self._cluster_of = cluster_of  # returns the cluster id on a member's disk
         self.loss = settings.loss
         self.duplication = settings.duplication
         self.reordering = settings.reordering
@@ -86,7 +90,11 @@ class Network:
 
     def _tell_removed(self, by: int, member_id: int) -> None:
         member = self._find(member_id)
-        if member is not None and not self.is_cut(by, member_id):
+        if (
+            member is not None
+            and not self.is_cut(by, member_id)
+            and self._cluster_of(by) == self._cluster_of(member_id)
+        ):
             member.learn_of_removal()
 
     def is_cut(self, sender: int, to: int) -> bool:
@@ -99,9 +107,10 @@ class Network:
             self._lose(message, on_done)
             return
         self._trace.add(sender, "send", describe(message))
-        self._schedule.call_later(self._delay(message), self._arrive, copy_message(message), tables, on_done)
+        arrive = partial(self._arrive, self._cluster_of(sender))
+        self._schedule.call_later(self._delay(message), arrive, copy_message(message), tables, on_done)
         if self.duplication and message.type not in (MSG_PROP, MSG_SNAP) and rng.random() < self.duplication:
-            self._schedule.call_later(self._delay(message), self._arrive, copy_message(message), None, None)
+            self._schedule.call_later(self._delay(message), arrive, copy_message(message), None, None)
 
     def _delay(self, message: Message) -> float:
         rng = self._rng
@@ -111,9 +120,9 @@ class Network:
             return rng.random() * HELD_UP_SECONDS_MAX
         return self._settings.delay_seconds * (0.5 + rng.random())
 
-    def _arrive(self, message: Message, tables: Tables | None, on_done: OnDone | None) -> None:
+    def _arrive(self, cluster_id: int, message: Message, tables: Tables | None, on_done: OnDone | None) -> None:
         receiver = self._find(message.to)
-        if receiver is None or (message.from_, message.to) in self.cut:
+        if receiver is None or (message.from_, message.to) in self.cut or self._cluster_of(message.to) != cluster_id:
             self._lose(message, on_done)
             return
         receiver.receive(message, tables)

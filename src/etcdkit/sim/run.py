@@ -30,7 +30,16 @@ from etcdkit.sim.model import Model
 from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
-from etcdkit.sim.settings import Settings, choose_settings, has_auto_join, has_versions, with_auto_join, with_versions
+from etcdkit.sim.second_cluster import add_neighbour, found_again
+from etcdkit.sim.settings import (
+    NEIGHBOUR,
+    Settings,
+    choose_settings,
+    has_auto_join,
+    has_versions,
+    with_auto_join,
+    with_versions,
+)
 from etcdkit.sim.trace import Trace
 from etcdkit.sim.versions import VersionOperator
 from etcdkit.sim.watch_client import WatchClient
@@ -143,6 +152,9 @@ class Run:
             self.trace.add(0, "stranded")
         else:
             self._judge(cluster)
+            if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
+                self.trace.add(0, self.settings.second_cluster)
+                (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
 
     def _wait_joined(self, cluster: AutoJoinCluster) -> bool:
         """Wait until all machines are voters. Return False if they wait, as they must, for a quorum that is gone."""

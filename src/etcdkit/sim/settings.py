@@ -20,6 +20,9 @@ AUTO_JOIN_EVERY: Final = 10
 # The seeds that end in this digit have upgrades and downgrades.
 VERSIONS_DIGIT: Final = 7
 
+FOUNDED_AGAIN: Final = "founded again"
+NEIGHBOUR: Final = "neighbour"
+
 CRASH: Final = "crash"
 TORN_WRITE: Final = "torn write"
 PARTITION: Final = "partition"
@@ -94,6 +97,8 @@ class Settings:
     has_twin: bool = False
     step_fault_share: float = 0.0  # share of the steps of --auto-join in which a fault strikes
     loses_quorum: bool = False
+    has_late_volumes: bool = False  # disks are absent for a while, instead of wiped
+    second_cluster: str = ""  # FOUNDED_AGAIN or NEIGHBOUR; see second_cluster.py
 
 
 def choose_settings(rng: random.Random) -> Settings:
@@ -157,7 +162,7 @@ def has_auto_join(seed: int) -> bool:
 def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
     """Return the settings of a run with --auto-join. It is longer and calmer, since each join takes seconds."""
     members = rng.choice((3, 3, 3, 5))
-    return replace(
+    settings = replace(
         settings,
         auto_join=True,
         members=members,
@@ -173,6 +178,11 @@ def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
         loses_quorum=rng.random() < 0.15,
         avoiding_leadership=tuple(rng.sample(range(1, members + 1), rng.choice((0, 0, 1, members)))),
         slow_disk_handover_seconds=rng.choice((0.0, 0.02)),
+    )
+    return replace(
+        settings,
+        has_late_volumes=rng.random() < 0.4 and not settings.loses_quorum,
+        second_cluster=rng.choice(("", "", FOUNDED_AGAIN, FOUNDED_AGAIN, NEIGHBOUR)),
     )
 
 

@@ -2,16 +2,22 @@
 
     ask all listed members (survey.py)
       its own URL leads to another process     wait
-      a founder has its ticket                 start as a founder, too
-      a member has data                        remove the old id, add a learner, start as that learner
-      all have no data, twice in a row         found the cluster
+      a founder has its ticket                 start as a founder, too, with that founder's cluster id
+      a listed member has data                 remove the old id, add a learner, start as that learner
+      all have no data                         propose a hash of their tickets as the cluster's id, and ask again
+        the same tickets, the same proposal    found the cluster
       otherwise                                wait
 
 Rules
   * Founding needs a moment at which no listed member had data. Answers come at different times, so all are asked
     twice: a member that shows the same ticket both times had no data in between.
+  * Founders must agree on the id, although a disk may change while an answer is on its way. So each needs the
+    proposals of all, and a member changes its proposal only between two attempts. Earlier releases propose nothing:
+    they found first, with the id that follows from the flags, and this member follows.
   * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
     response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
+  * One wrong URL must not lead into a foreign cluster: the members that answer must have their listed names, one
+    cluster id, and this member's token.
   * The old id is removed only if its URL leads to this process, both from here and from the other members.
   * No step is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
     response in any step only costs time.
@@ -31,10 +37,10 @@ from math import inf
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.ids import format_id
-from etcdkit.base.log import log_info
+from etcdkit.base.ids import compute_member_id, format_id
+from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.auto_join.steps import ClusterClient, MustWait, repeat
-from etcdkit.embed.auto_join.survey import HasData, NoData, NoReply, PeerReply, ask_peer, build_waiting_app
+from etcdkit.embed.auto_join.survey import HasData, NoData, NoReply, PeerReply, ask_peer, build_waiting_app, hash_token
 from etcdkit.embed.auto_join.tickets import Tickets, TicketStore
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster, RemoteCluster
 from etcdkit.server.bootstrap.recover import Identity
@@ -77,6 +83,8 @@ class Newcomer:
         self._clock = asyncio.get_running_loop().time
         self._name, self._urls = identity.name, tuple(sorted(identity.initial_advertise_peer_urls))
         self._plan = _hash_plan(identity)
+        self._token = hash_token(identity.initial_cluster_token)
+        self._proposal = ""
         self._called_at = -inf
         self._ticket = store.load().own
         # A ticket of other flags proves nothing: with these, the member would begin another log than the founders.
@@ -94,12 +102,19 @@ class Newcomer:
     def _renew_ticket(self) -> None:
         ticket = f"{self._plan}/{self._rng.getrandbits(128):032x}"
         self._store.save(Tickets(ticket))
-        self._ticket = ticket
+        self._ticket, self._proposal = ticket, ""
 
     def _describe(self) -> NoData | None:
         if not self._ticket:
             return None
-        return NoData(name=self._name, ticket=self._ticket, plan=self._plan, is_called=self._is_called())
+        return NoData(
+            name=self._name,
+            ticket=self._ticket,
+            plan=self._plan,
+            is_called=self._is_called(),
+            token=self._token,
+            proposal=self._proposal,
+        )
 
     def _is_called(self) -> bool:
         return self._clock() - self._called_at < CALLED_SECONDS
@@ -113,14 +128,19 @@ class Newcomer:
         tickets: tuple[str, ...] = ()
         if not _with_data(survey):
             tickets = self._collect_tickets(survey)
+            self._proposal = format_id(self._choose_cluster_id(tickets))
             await asyncio.sleep(LISTEN_SECONDS)
             survey = await self._survey()
         if views := _with_data(survey):
+            ids = sorted({format_id(view.cluster_id) for view in views})
+            if len(ids) > 1:
+                raise MustWait(f"the listed members belong to different clusters: {', '.join(ids)}")
             founders = self._find_founders(views)
-            return self._found(founders) if founders else await self._join(views)
+            return self._found(founders, views[0].cluster_id) if founders else await self._join(survey)
         if self._collect_tickets(survey) != tickets:
             raise MustWait("a member has a new disk; asking all again")
-        return self._found(tickets)
+        self._check_proposals(survey)
+        return self._found(tickets, self._choose_cluster_id(tickets))
 
     async def _survey(self) -> Survey:
         urls = sorted({*self._urls, *(url for urls in self._identity.initial_cluster.values() for url in urls)})
@@ -164,6 +184,14 @@ class Newcomer:
             raise MustWait("no cluster exists yet; this member is not listed, or its state is 'existing'")
         return tuple(tickets)
 
+    def _choose_cluster_id(self, tickets: Sequence[str]) -> int:
+        return int(hashlib.sha256(" ".join(tickets).encode()).hexdigest()[:16], 16)
+
+    def _check_proposals(self, survey: Survey) -> None:
+        replies = [reply for reply in survey.values() if isinstance(reply, NoData)]
+        if late := sorted({reply.name for reply in replies if reply.proposal != self._proposal}):
+            raise MustWait(f"not yet ready to found the cluster: {', '.join(late)}")
+
     def _find_founders(self, views: Sequence[HasData]) -> tuple[str, ...]:
         """Return the founders' tickets if this member is one of them, and was not removed while it was away."""
         founders = next((view.founders for view in views if self._ticket in view.founders), ())
@@ -173,15 +201,19 @@ class Newcomer:
         is_member = all(own_id in [member.id for member in view.members] for view in views if view.members)
         return founders if is_member else ()
 
-    def _found(self, founders: tuple[str, ...]) -> Identity:
-        self._store.save(Tickets(self._ticket, founders))
+    def _found(self, founders: tuple[str, ...], cluster_id: int) -> Identity:
+        self._store.save(Tickets(self._ticket, founders, cluster_id=cluster_id))
         own_id = format_id(self._identity.new_cluster().member_id)
         log_info(self._log, "auto-join: no listed member had data; founding the cluster", local_member_id=own_id)
-        return self._identity
+        return replace(self._identity, cluster_id=cluster_id)
 
     # -- joining
 
-    async def _join(self, views: Sequence[HasData]) -> Identity:
+    async def _join(self, survey: Survey) -> Identity:
+        views = _with_data(survey)
+        # Before any request to a client port: a foreign cluster must not get the password.
+        self._check_names(survey)
+        is_token_known = self._check_token(survey)
         helper, url, cluster = await self._reach_quorum(views)
         old = self._find_old_self(cluster.members)
         learners = [member for member in cluster.members if member.is_learner and member != old]
@@ -190,6 +222,8 @@ class Newcomer:
         if old is not None:
             await self._check_called(old)
         await self._check_version(helper)
+        if not is_token_known:
+            log_warn(self._log, "cannot compare --initial-cluster-token: no member shows it; only the names agree")
         # From here on the founding id may be gone, even if a member that lags behind still lists it.
         self._renew_ticket()
         try:
@@ -210,11 +244,31 @@ class Newcomer:
         )
         return replace(self._identity, existing_cluster=joined, is_new_cluster=False)
 
+    def _check_names(self, survey: Survey) -> None:
+        """Raise MustWait if a listed URL leads to a member of another name, or if no member with data shows a name."""
+        is_confirmed = False
+        for name, urls in sorted(self._identity.initial_cluster.items()):
+            for url in urls:
+                found = _find_name(survey[url], url, name)
+                if found not in (name, ""):
+                    raise MustWait(f"{url} is listed as {name}, but {found} answers there; correct --initial-cluster")
+                is_confirmed |= found == name and isinstance(survey[url], HasData)
+        if not is_confirmed:
+            raise MustWait("no member with data is known by its listed name; check --initial-cluster")
+
+    def _check_token(self, survey: Survey) -> bool:
+        """Return whether the cluster has this member's token; False if that is not known. Raise MustWait if not."""
+        token, views = self._identity.initial_cluster_token, _with_data(survey)
+        # A founder's id is a hash of the token. That proof also works with Go's members, and outweighs any flag.
+        if any(member.id == compute_member_id(member.peer_urls, token) for view in views for member in view.members):
+            return True
+        for url, reply in survey.items():
+            if not isinstance(reply, NoReply) and reply.token not in (self._token, ""):
+                raise MustWait(f"the member at {url} has another --initial-cluster-token; correct the URL or the token")
+        return any(view.token for view in views)
+
     async def _reach_quorum(self, views: Sequence[HasData]) -> tuple[Member, str, RemoteCluster]:
         """Return a voter that has a quorum, its client URL, and the current members."""
-        cluster_ids = sorted({view.cluster_id for view in views})
-        if len(cluster_ids) > 1:
-            raise MustWait(f"the listed members belong to different clusters: {', '.join(map(format_id, cluster_ids))}")
         others = [member for view in views for member in view.members if not self._has_own_url(member)]
         voters = {url: member for member in others if not member.is_learner for url in member.client_urls}
         failures = []
@@ -225,7 +279,7 @@ class Newcomer:
             except EtcdError as error:
                 failures.append(f"{url}: {error.reason or error.text}")
                 continue
-            if cluster.cluster_id == cluster_ids[0]:
+            if cluster.cluster_id == views[0].cluster_id:
                 return voter, url, cluster
             failures.append(f"{url}: it leads to another cluster")
         own = [member for view in views for member in view.members if self._has_own_url(member)]
@@ -277,6 +331,15 @@ def _hash_plan(identity: Identity) -> str:
 
 def _with_data(survey: Survey) -> list[HasData]:
     return [reply for reply in survey.values() if isinstance(reply, HasData)]
+
+
+def _find_name(reply: PeerReply, url: str, listed_name: str) -> str:
+    """Return the name of the member that answers at `url`; empty if it is not known."""
+    if not isinstance(reply, HasData):
+        return reply.name if isinstance(reply, NoData) else ""
+    names = [member.name for member in reply.members if url in member.peer_urls]
+    # The list may have another host name for it than the cluster has.
+    return next(iter(names or [member.name for member in reply.members if member.name == listed_name]), "")
 
 
 def _show(member: Member) -> str:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
+from typing import Final
 
 from etcdkit.base.log import log_warn
+from etcdkit.embed.auto_join.former_cluster import describe_members
 from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient, read_password
 from etcdkit.embed.auto_join.newcomer import Newcomer
 from etcdkit.embed.auto_join.promotion import wait_promoted
@@ -22,6 +24,9 @@ from etcdkit.server.server import Server
 from etcdkit.storage.bolt.import_bolt import has_store
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.mux import Mux
+
+# How often a member compares the cluster's members with its list.
+LIST_CHECK_SECONDS: Final = 1.0
 
 
 async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> Identity:
@@ -76,3 +81,20 @@ async def become_voter(server: Server, config: Config, tls: MemberTls) -> None:
     await asyncio.wait({promoting, server.fatal}, return_when=asyncio.FIRST_COMPLETED)  # type: ignore[type-var]
     if server.fatal.done():
         raise server.fatal.result()
+
+
+async def warn_of_unlisted(server: Server, config: Config) -> None:
+    """Warn whenever the cluster gets members that --initial-cluster lacks: a founding would not ask them."""
+    try:
+        listed = parse_initial_cluster(config.initial_cluster)
+    except StartError:  # a restart does not need the flag
+        listed = {}
+    urls, warned = {url for urls in listed.values() for url in urls}, ""
+    while True:
+        named = [member for member in server.membership.get_members() if member.name not in ("", *listed)]
+        unlisted = describe_members([member for member in named if urls.isdisjoint(member.peer_urls)])
+        if unlisted not in ("", warned):
+            text = "--initial-cluster lacks members; add them, or a lost disk can lead to a second cluster"
+            log_warn(server.log, text, unlisted=unlisted)
+        warned = unlisted
+        await asyncio.sleep(LIST_CHECK_SECONDS)

@@ -1,15 +1,17 @@
 """The survey: what a member without data asks the others on their peer ports, and what they answer.
 
-    GET /auto-join   without data   {"name": ..., "ticket": ..., "plan": ..., "called": false}
-                     a founder      {"founders": [ticket, ...]}
-                     all others     404, also from Go's etcd
+    GET /auto-join   without data   {"name", "ticket", "plan", "called", "token", "proposal"}: see NoData
+                     with data      {"founders", "token"}
+                     Go's etcd      404
     GET /members     with data      the members, and the cluster's id in a header
 
 Only a ticket means "no data". Silence, an error or any other answer never does.
+Earlier releases send no token and no proposal, and with data they answer 404 unless they are founders.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -38,6 +40,8 @@ class NoData:
     ticket: str
     plan: str  # a hash of the cluster that it would found; empty if it would found none
     is_called: bool  # a member with data has just tried to reach it
+    token: str  # see `hash_token`; empty if it is not known
+    proposal: str  # the id of the cluster that it is ready to found; empty if there is none yet
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,6 +49,7 @@ class HasData:
     cluster_id: int
     members: tuple[Member, ...]  # as far as it has applied the log: maybe outdated
     founders: tuple[str, ...]
+    token: str  # as above
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,14 +60,21 @@ class NoReply:
 PeerReply = NoData | HasData | NoReply
 
 
+def hash_token(token: str) -> str:
+    """Return what a member shows of its --initial-cluster-token."""
+    return hashlib.sha256(token.encode(errors="surrogateescape")).hexdigest()[:16]
+
+
 async def ask_peer(url: str, ask: Ask) -> PeerReply:
     """Return what the process at a peer URL says about itself."""
     try:
         answer = await ask(url + SURVEY_PATH, timeout_seconds=ASK_SECONDS_MAX)
         record = json.loads(answer.body) if answer.status == 200 else {}
+        token, proposal = (str(record.get(key, "")) for key in ("token", "proposal"))
         if record.get("ticket"):
             name, ticket, plan = (str(record[key]) for key in ("name", "ticket", "plan"))
-            return NoData(name=name, ticket=ticket, plan=plan, is_called=bool(record["called"]))
+            is_called = bool(record["called"])
+            return NoData(name=name, ticket=ticket, plan=plan, is_called=is_called, token=token, proposal=proposal)
         if answer.status in (200, 404):
             answer = await ask(url + MEMBERS_PATH, timeout_seconds=ASK_SECONDS_MAX)
         if answer.status != 200:
@@ -71,6 +83,7 @@ async def ask_peer(url: str, ask: Ask) -> PeerReply:
             cluster_id=int(answer.headers[CLUSTER_ID_HEADER], 16),
             members=tuple(Member.from_json(json.dumps(each)) for each in json.loads(answer.body)),
             founders=tuple(record.get("founders", ())),
+            token=token,
         )
     except OSError as error:
         return NoReply(str(error) or "no answer in time")
@@ -84,7 +97,8 @@ def build_waiting_app(describe: Callable[[], NoData | None], on_called: Callable
     async def respond(request: Request) -> Response:
         path, own = request.scope["path"], describe()
         if path == SURVEY_PATH and own is not None:
-            return JSONResponse({"name": own.name, "ticket": own.ticket, "plan": own.plan, "called": own.is_called})
+            record = {"name": own.name, "ticket": own.ticket, "plan": own.plan, "called": own.is_called}
+            return JSONResponse({**record, "token": own.token, "proposal": own.proposal})
         if path.startswith("/raft"):
             on_called()
         return error_response(NO_DATA_TEXT, 503)
@@ -92,10 +106,10 @@ def build_waiting_app(describe: Callable[[], NoData | None], on_called: Callable
     return application([Route("/{path:path}", respond, methods=ANY_METHOD)])
 
 
-def founder_routes(founders: Sequence[str]) -> list[BaseRoute]:
-    """Return the route by which a founder tells the tickets that it saw; none for other members."""
+def survey_route(founders: Sequence[str], token: str | None) -> BaseRoute:
+    """Return the route of a member with data. Only a founder has `founders`; `token` is None if it is not known."""
 
     async def respond(request: Request) -> Response:
-        return JSONResponse({"founders": list(founders)})
+        return JSONResponse({"founders": list(founders), "token": "" if token is None else hash_token(token)})
 
-    return [Route(SURVEY_PATH, respond)] if founders else []
+    return Route(SURVEY_PATH, respond)

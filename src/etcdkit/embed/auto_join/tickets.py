@@ -3,6 +3,7 @@
 The ids of founding members follow from the flags, so a member without data cannot tell from them whether it has voted
 and acknowledged writes before. Therefore it writes a random ticket to its empty disk, and shows it to the others. A
 founder keeps the tickets that it saw. A member that finds its own ticket among them has not lost any data.
+The cluster's id is a hash of these tickets, so other disks found another cluster, also with the same flags.
 
 Rules
   * The ticket is in `member/`, so that it is lost together with the data.
@@ -18,6 +19,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base.ids import format_id
+
 FILE_NAME: Final = "auto-join.json"
 
 
@@ -26,6 +29,8 @@ class Tickets:
     own: str = ""  # empty once this member has data
     founders: tuple[str, ...] = ()  # of all listed members at the founding; empty if this member joined later
     version: str = ""  # with which it joined: a crash may come before its store knows the cluster's version
+    cluster_id: int = 0  # of the founding: a crash may come before the log has its first entries
+    former_cluster: str = ""  # why this founder must not serve; see former_cluster.py
 
 
 class TicketStore(Protocol):
@@ -45,7 +50,14 @@ class TicketFile:
         """Return the tickets. A damaged file counts as none, which is safe: without a ticket, no id is taken."""
         try:
             record = json.loads(self._path.read_bytes())
-            return Tickets(str(record["ticket"]), tuple(map(str, record["founders"])), str(record["version"]))
+            return Tickets(
+                str(record["ticket"]),
+                tuple(map(str, record["founders"])),
+                str(record["version"]),
+                # Files of earlier releases lack these two.
+                int(record.get("cluster_id", "0"), 16),
+                str(record.get("former_cluster", "")),
+            )
         except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
             return Tickets()
 
@@ -54,8 +66,10 @@ class TicketFile:
         for each in (folder.parent, folder):
             each.mkdir(mode=0o700, parents=True, exist_ok=True)
         temporary = self._path.with_suffix(".tmp")
+        record = {"ticket": tickets.own, "founders": tickets.founders, "version": tickets.version}
+        record |= {"cluster_id": format_id(tickets.cluster_id), "former_cluster": tickets.former_cluster}
         with temporary.open("w") as file:
-            json.dump({"ticket": tickets.own, "founders": tickets.founders, "version": tickets.version}, file)
+            json.dump(record, file)
             file.flush()
             os.fsync(file.fileno())
         temporary.replace(self._path)

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
+from collections import Counter
 from dataclasses import replace
 
 import pytest
 
-from etcdkit.sim.auto_join import TWIN, AutoJoinCluster
+from etcdkit.embed.auto_join.newcomer import Newcomer
+from etcdkit.sim.auto_join import TOKEN, TWIN, AutoJoinCluster
 from etcdkit.sim.clock import Schedule
 from etcdkit.sim.faults import NO_FAULTS
 from etcdkit.sim.machine import VirtualClusterClient, peer_url
@@ -60,8 +63,29 @@ class Site:
     def ids(self):
         return {member.id for member in self.members()}
 
+    def cluster_ids(self):
+        return {disk.cluster_id for disk in self.cluster.disks.values()}
+
+    def boot_without_volumes(self, *numbers):
+        """After a power cut, these machines are up first, and found the cluster again."""
+        self.pass_time(1)
+        self.cluster.switch_off()
+        for number in numbers:
+            machine = self.machines[number]
+            self.cluster.detach(machine)
+            self.change(number, initial_cluster=listing(*numbers))
+            self.cluster.switch_on(machine)
+        self.wait(lambda: len(self.members()) == len(numbers) and self.are_all_started_voters())
+
+    def change(self, number, **flags):
+        self.machines[number].identity = replace(self.machines[number].identity, **flags)
+
     def with_data(self):
         return [number for number, machine in self.machines.items() if machine.address in self.cluster.disks]
+
+
+def listing(*numbers):
+    return {f"m{number}": (peer_url(number),) for number in numbers}
 
 
 @pytest.fixture
@@ -280,3 +304,125 @@ def test_a_late_founder_joins_as_a_new_member_if_its_place_has_changed(make_site
     site.wait(lambda: len(site.members()) == 3 and site.are_all_started_voters())
 
     assert old not in site.ids()
+
+
+def test_founders_agree_on_the_id_although_a_disk_changes_while_an_answer_is_on_its_way(make_site, monkeypatch):
+    ask_all, counts = Newcomer._survey, Counter()
+
+    async def with_a_slow_second_survey(self):
+        counts[self._name] += 1
+        is_second = counts[self._name] == 2
+        await asyncio.sleep(1 if is_second and self._name != "m1" else 0)
+        survey = await ask_all(self)
+        await asyncio.sleep(10 if is_second and self._name == "m1" else 0)
+        return survey
+
+    monkeypatch.setattr(Newcomer, "_survey", with_a_slow_second_survey)
+    site = make_site()
+    site.boot(1, 2, 3)
+    site.pass_time(2.5)  # m1 has its answers, the others have not asked yet
+    site.wipe(3)
+    site.boot(3)
+
+    site.wait_for_step(2, "not yet ready to found the cluster: m1")
+    site.wait(site.cluster.is_complete)
+
+    assert len(site.cluster_ids()) == 1
+
+
+def test_a_founder_of_an_earlier_release_is_followed_with_the_id_of_the_flags(make_site, monkeypatch):
+    """Such a member shows no proposal, and waits for none."""
+    site = make_site()
+    site.boot(1, 2, 3)
+    earlier, of_flags = site.machines[2].waiting.newcomer, site.machines[2].identity.new_cluster().cluster_id
+    monkeypatch.setattr(earlier, "_choose_cluster_id", lambda tickets: of_flags)
+    monkeypatch.setattr(earlier, "_check_proposals", lambda survey: None)
+    monkeypatch.setattr(earlier, "_token", "")
+
+    site.found()
+
+    assert site.cluster_ids() == {of_flags}
+    assert not any("learner" in step for _, step in site.steps)
+
+
+def test_a_volume_that_returns_after_a_new_founding_is_refused_and_both_sides_warn(make_site):
+    site = make_site()
+    site.found()
+    site.boot_without_volumes(1, 2, 3)
+
+    site.cluster.attach(site.machines[1])
+    site.boot(1)
+    site.pass_time(10)
+
+    assert len(site.cluster_ids()) == 2
+    assert site.cluster.processes[site.machines[1].address].server.raft.leader_id == 0
+    assert site.cluster.leader() is not None
+    assert sorted(number for number, step in site.steps if "two clusters" in step) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("listed", [(1,), (1, 2, 3)])
+def test_founders_stop_when_a_member_that_they_did_not_ask_calls(make_site, listed):
+    site = make_site(later_machines=1)
+    site.found(4)
+    (first,) = site.cluster_ids()
+    site.boot_without_volumes(*listed)
+
+    site.cluster.switch_on(site.machines[4])
+    site.pass_time(5)
+
+    assert list(site.cluster.processes) == [site.machines[4].address]
+    assert all(f"{first:x}" in site.machines[number].tickets.former_cluster for number in listed)
+
+
+def test_a_founder_goes_on_if_it_is_only_a_wrong_url_in_the_list_of_another_cluster(make_site):
+    """The other cluster has no --auto-join: it is founded without a question, and calls m1 by its right name."""
+    site = make_site()
+    site.found()
+    site.cluster.switch_off()
+    stranger = site.cluster.add_machine(51, 51, (1, 51), "other")
+    site.boot(51)
+    site.cluster._create_files(stranger, stranger.identity)
+    for machine in site.machines.values():
+        site.cluster.switch_on(machine)
+
+    site.steps.clear()
+    site.pass_time(10)
+
+    assert len(site.cluster.processes) == 4 and site.steps == []
+
+
+@pytest.mark.parametrize(
+    ("listed", "token", "reason"),
+    [
+        ({"m52": (peer_url(1),)}, TOKEN, "is listed as m52, but m1 answers there"),
+        ({"m52": (peer_url(1),), **listing(2)}, TOKEN, "is listed as m52, but m1 answers there"),
+        ({"m52": (peer_url(4),), **listing(2)}, TOKEN, "is listed as m52, but m4 answers there"),
+        ({"m52": ("http://member-1:2381",)}, TOKEN, "no member with data is known by its listed name"),
+        (listing(1), "staging", "has another --initial-cluster-token"),
+    ],
+)
+def test_a_wrong_url_does_not_lead_into_a_foreign_cluster(make_site, listed, token, reason):
+    site = make_site(later_machines=1)
+    site.found()
+    ids = site.ids()
+    site.change(4, initial_cluster=listing(4), is_new_cluster=False)  # it waits without data
+    site.cluster.add_machine(51, 51, (51,), token)
+    site.change(51, initial_cluster={**listing(51), **listed})
+
+    site.boot(4, 51)
+    site.wait_for_step(51, reason)
+    site.pass_time(5)
+
+    assert site.ids() == ids
+
+
+def test_a_member_joins_by_another_url_of_a_listed_member_and_despite_its_wrong_token_flag(make_site):
+    site = make_site(later_machines=1)
+    site.found()
+    site.crash(1)
+    site.change(1, initial_cluster_token="not needed for a restart")
+    site.change(4, initial_cluster={"m1": ("http://member-1:2381",)})
+
+    site.boot(1, 4)
+
+    site.wait(site.cluster.is_complete)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 
 import pytest
 
@@ -13,6 +14,8 @@ from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.validate import check_config
+from etcdkit.pb import etcdserver_pb2
+from etcdkit.storage.wal import Wal
 from etcdkit.transport.http1.fetch import HttpAnswer
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
@@ -44,11 +47,17 @@ def test_a_password_is_read_however_it_was_saved(tmp_path, saved):
 
 def test_a_member_with_data_gives_up_only_its_own_ticket(tmp_path):
     file = TicketFile(tmp_path / "data" / "member")
-    file.save(Tickets("a", ("a", "b"), "3.6.0"))
+    file.save(Tickets("a", ("a", "b"), "3.6.0", 2**64 - 1, "other"))
 
     give_up_ticket(file)
 
-    assert file.load() == Tickets("", ("a", "b"), "3.6.0")
+    assert file.load() == Tickets("", ("a", "b"), "3.6.0", 2**64 - 1, "other")
+
+
+def test_the_tickets_of_an_earlier_release_are_read(tmp_path):
+    (tmp_path / FILE_NAME).write_text('{"ticket": "a", "founders": ["a", "b"], "version": ""}')
+
+    assert TicketFile(tmp_path).load() == Tickets("a", ("a", "b"))
 
 
 @pytest.mark.parametrize("content", [b"", b"\0\0", b"[]", b'{"ticket":"a"}', b"\xff"])
@@ -66,6 +75,28 @@ def test_only_a_whole_answer_means_no_data(status, body):
         return HttpAnswer(status, {}, body)
 
     assert isinstance(asyncio.run(ask_peer("http://127.0.0.1:1", ask)), NoReply)
+
+
+def test_a_founding_that_was_cut_off_before_its_first_entries_keeps_its_id(tmp_path):
+    port = free_port()
+
+    def run():
+        member = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), peer_port=port, flags=["--auto-join"])
+        try:
+            with RpcClient([member.client_url]) as client:
+                return member.data_dir / "member", client.kv.put(b"k", b"v").header
+        finally:
+            member.kill()
+
+    folder, first = run()
+    for name in ("wal", "snap", "store"):
+        shutil.rmtree(folder / name)
+    ids = etcdserver_pb2.Metadata(NodeID=first.member_id, ClusterID=first.cluster_id)
+    Wal.create(str(folder / "wal"), ids.SerializeToString()).close()
+
+    _, second = run()
+
+    assert (second.cluster_id, second.revision) == (first.cluster_id, 2)
 
 
 def test_a_store_without_its_log_is_not_taken_for_an_empty_disk(tmp_path):
