@@ -60,6 +60,7 @@ def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None
     programs = tmp_path / "bin"
     programs.mkdir()
     (programs / "etcd").symlink_to(ours_binary("etcd"))
+    (programs / "etcdutl").symlink_to(ours_binary("etcdutl"))
     (programs / "etcdctl").symlink_to(etcdctl)
     environment = clean_environment()
     environment["PATH"] = f"{programs}:{environment['PATH']}"
