@@ -71,15 +71,15 @@ class Player:
         return Seen(0, "", answer)
 
     def _take_token(self, user: bytes, answer: bytes) -> bytes:
-        """Keep the token; return the answer with only the index of it, for the letters are random."""
+        """Keep the token; return the answer without it: the letters are random, and 3.5.1 writes another index."""
         response = pb.AuthenticateResponse.FromString(answer)
         token = response.token
         self.tokens[user] = token
         if not self.is_simple:
             return b""
         letters, _, index = token.partition(b".")
-        assert len(letters) == 16 and letters.isalpha()
-        response.token = index
+        assert len(letters) == 16 and letters.isalpha() and index.isdigit()
+        response.ClearField("token")
         return response.SerializeToString()
 
     def _watch(self, step: Step) -> Seen:

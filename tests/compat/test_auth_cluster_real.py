@@ -58,6 +58,10 @@ def test_a_mixed_cluster_stays_one(tmp_path: Path, seed: int) -> None:
         ]
         for step in on:
             players[1].play(step)
+        for issuer in players:
+            issuer.log_in(b"root")
+            read = Step(b"root", "KV/Range", pb.RangeRequest(key=b"a"))
+            assert [player.play(read).text for player in players] == [""] * 3, "each takes the others' tokens"
         for player in players:
             player.close()
         states = []

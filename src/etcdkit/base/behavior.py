@@ -49,7 +49,7 @@ class Behavior(NamedTuple):
     translates_maintenance_errors: bool = False  # else those of authentication have the code Unknown
     shows_root_permission: bool = False  # RoleGet of root: all keys, even if fewer were granted
     is_auth_status_public: bool = False
-    token_index_lag: int = 0  # a simple token names the index of its entry minus this; Go's members compare it
+    checks_token_issue_time: bool = True  # a JSON Web Token whose `iat` is in the future is refused
     hashes_all_compactions: bool = False  # else only with CompactHashCheck; HashKV at their revisions returns these
     has_gateway_v2: bool = False  # grpc-gateway v2: another form of errors, more forms of base64
     has_feature_metrics: bool = False  # also those of known peers, of the time of ranges, of the network's bytes
@@ -102,7 +102,7 @@ V3_6: Final = V3_5._replace(
     checks_client_api_version=True,
     translates_maintenance_errors=True,
     shows_root_permission=True,
-    token_index_lag=1,
+    checks_token_issue_time=False,
     hashes_all_compactions=True,
     has_gateway_v2=True,
     has_feature_metrics=True,

@@ -58,7 +58,7 @@ def build_state(
         ttl_seconds=settings.auth_token_seconds,
         clock=environment.loop.time,
         log=log,
-        index_lag=settings.behavior.token_index_lag,
+        checks_issue_time=settings.behavior.checks_token_issue_time,
     )
     applier = Applier(
         store=store,

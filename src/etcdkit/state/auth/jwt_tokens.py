@@ -44,6 +44,7 @@ class JwtTokens:
         ttl_seconds: float,
         wall_seconds: Callable[[], float],
         log: logging.Logger,
+        checks_issue_time: bool = True,
     ) -> None:
         """`signing_key` is None if there is only a public key."""
         import jwt  # a quarter of the start-up time, and few members need it
@@ -56,6 +57,7 @@ class JwtTokens:
         self._ttl_seconds = ttl_seconds
         self._wall_seconds = wall_seconds
         self._log = log
+        self._checks_issue_time = checks_issue_time
         self._verified: dict[bytes, tuple[AuthInfo, float]] = {}  # token -> (auth info, when it expires)
 
     def make_prefix(self) -> bytes:
@@ -102,7 +104,13 @@ class JwtTokens:
                 self._signatures.decode(token, self._verifying_key, algorithms=[self._algorithm])
             # The signature is right. This reads the claims, and checks their times only.
             claims = self._jwt.decode(
-                token, options={"verify_signature": False, "verify_exp": True, "verify_nbf": True, "verify_iat": True}
+                token,
+                options={
+                    "verify_signature": False,
+                    "verify_exp": True,
+                    "verify_nbf": True,
+                    "verify_iat": self._checks_issue_time,
+                },
             )
         except (self._jwt.PyJWTError, ValueError) as error:  # never log the token: it grants access like a password
             log_warn(self._log, "failed to parse a JWT token", error=str(error))

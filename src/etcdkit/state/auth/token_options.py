@@ -47,14 +47,14 @@ def make_tokens(
     clock: Callable[[], float],
     log: logging.Logger,
     wall_seconds: Callable[[], float] = time.time,
-    index_lag: int = 0,
+    checks_issue_time: bool = True,
 ) -> Tokens:
     """Return the tokens that --auth-token describes. Raise TokenOptionsError."""
     kind, options = _split(text, log)
     if kind == "simple":
-        return SimpleTokens(clock=clock, choose=secrets.choice, ttl_seconds=ttl_seconds, index_lag=index_lag)
+        return SimpleTokens(clock=clock, choose=secrets.choice, ttl_seconds=ttl_seconds)
     if kind == "jwt":
-        return _make_jwt(options, wall_seconds, log)
+        return _make_jwt(options, wall_seconds, log, checks_issue_time=checks_issue_time)
     if not kind:
         return NoTokens()
     log_warn(log, "unknown token type", type=kind, error=INVALID_OPTIONS)
@@ -73,7 +73,9 @@ def _split(text: str, log: logging.Logger) -> tuple[str, dict[str, str]]:
     return kind, options
 
 
-def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: logging.Logger) -> JwtTokens:
+def _make_jwt(
+    options: dict[str, str], wall_seconds: Callable[[], float], log: logging.Logger, *, checks_issue_time: bool
+) -> JwtTokens:
     try:
         ttl_seconds = _read_ttl(options.get("ttl", ""))
         public = _read_file(options.get("pub-key", ""))
@@ -97,6 +99,7 @@ def _make_jwt(options: dict[str, str], wall_seconds: Callable[[], float], log: l
         raise TokenOptionsError(str(error), ", ".join(paths)) from error
     tokens = JwtTokens(
         algorithm=method,
+        checks_issue_time=checks_issue_time,
         signing_key=signing_key,
         verifying_key=verifying_key,
         ttl_seconds=ttl_seconds,

@@ -1,11 +1,11 @@
 """Simple tokens: a client sends sixteen random letters and a log index instead of its password.
 
-    made by     the proposer: letters that cannot be guessed; the index is that of the entry that creates the token
+    made by     the proposer: letters that cannot be guessed; the index is the one before the entry that creates it
     kept by     every member, in memory: a restart invalidates them
     valid for   300 s (--auth-token-ttl) since they were last used
 
 The index tells a member that has not applied that entry yet that the token may still be valid. It is not secret, and is
-not compared here. Go's members compare it: 3.5.1 with the index of the entry, later versions with the one before.
+not compared here. Go's members compare it, and up to 3.5.2 they expect the index of the entry itself.
 
 Upstream: server/auth/simple_token.go.
 """
@@ -87,10 +87,8 @@ class SimpleTokens:
         clock: Callable[[], float],
         choose: Callable[[str], str],
         ttl_seconds: float = TTL_SECONDS_DEFAULT,
-        index_lag: int = 0,
     ) -> None:
-        """`choose` returns one letter of a text; the choice must not be predictable. `index_lag`: see Behavior."""
-        self._index_lag = index_lag
+        """`choose` returns one letter of a text; the choice must not be predictable."""
         self._clock = clock
         self._choose = choose
         self._ttl_seconds = ttl_seconds if ttl_seconds > 0 else TTL_SECONDS_DEFAULT
@@ -108,7 +106,7 @@ class SimpleTokens:
         if now >= self._sweep_at:
             self._sweep(now)
         self._by_prefix[prefix] = _Simple(AuthInfo(username, revision), now + self._ttl_seconds)
-        return b"%s.%d" % (prefix, index - self._index_lag)
+        return b"%s.%d" % (prefix, index - 1)
 
     def _sweep(self, now: float) -> None:
         """Remove expired tokens, once per TTL, so that they do not accumulate."""
@@ -134,7 +132,7 @@ class SimpleTokens:
         prefix, _, index = token.partition(b".")
         if prefix in self._by_prefix or not index.isdigit() or len(index) > INDEX_DIGITS_MAX:
             return 0
-        return int(index) + self._index_lag
+        return int(index) + 1
 
     def forget_user(self, username: bytes) -> None:
         kept = self._by_prefix

@@ -355,7 +355,7 @@ def test_a_log_in_is_a_token_in_memory(world: World) -> None:
     request = InternalAuthenticateRequest(name=b"u", simple_token=b"prefix")
     answer = world.store.apply(kinds.AUTHENTICATE, request, NO_AUTH_INFO, 12)
 
-    assert pb.AuthenticateResponse.FromString(answer).token == b"prefix.12"
+    assert pb.AuthenticateResponse.FromString(answer).token == b"prefix.11"
     assert tokens.find(b"prefix.12", 1) is not None
     assert world.everything() == before
     delete = pb.AuthUserDeleteRequest(name=b"u")

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import base64
 import hmac
+import time
 from pathlib import Path
 from typing import Any
 
+import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
+from etcdkit.base.behavior import V3_5, V3_6, V3_7
 from etcdkit.base.log import silent_logger
 from etcdkit.state.auth.jwt_tokens import JwtTokens, VerifyOnly
 from etcdkit.state.auth.token_options import TokenOptionsError, make_tokens
@@ -114,7 +117,7 @@ def test_tokens_of_eddsa(tmp_path):
 
 
 def test_a_token_that_names_the_entry_before_its_own_is_awaited_until_its_own():
-    issuer, other = (make_tokens("simple", ttl_seconds=9, clock=float, log=silent_logger(), index_lag=1) for _ in "ab")
+    issuer, other = (make_tokens("simple", ttl_seconds=9, clock=float, log=silent_logger()) for _ in "ab")
     token = issuer.assign(b"u", 5, b"letters", 8)
 
     assert (token, other.pending_index(token)) == (b"letters.7", 8)
@@ -165,3 +168,18 @@ def test_key_files_in_quotes(tmp_path):
     tokens = make(f"jwt,sign-method=ES256,priv-key={paths[0]},pub-key={paths[1]}")
 
     assert tokens.find(tokens.assign(b"root", 3, b"", 0), 3).username == b"root"
+
+
+@pytest.mark.parametrize(("behavior", "is_taken"), [(V3_5, False), (V3_6, True), (V3_7, True)])
+def test_a_token_of_an_issuer_whose_clock_is_ahead(tmp_path, behavior, is_taken):
+    secret, soon = b"s" * 32, int(time.time()) + 3600
+    (tmp_path / "secret").write_bytes(secret)
+    text = f"jwt,sign-method=HS256,priv-key={tmp_path}/secret"
+    checks = behavior.checks_token_issue_time
+    tokens = make_tokens(text, ttl_seconds=9, clock=float, log=silent_logger(), checks_issue_time=checks)
+
+    def find(**times):
+        return tokens.find(jwt.encode({"username": "u", "revision": 5, **times}, secret).encode(), 5)
+
+    assert (find(iat=soon) is not None) == is_taken
+    assert find(nbf=soon) is None

@@ -26,9 +26,9 @@ def test_a_token_is_letters_and_the_index() -> None:
     world = World()
     token = world.log_in()
 
-    assert token == b"abcdefghijklmnop.7"
+    assert token == b"abcdefghijklmnop.6"
     assert world.user_of(token) == b"u"
-    assert world.user_of(b"abcdefghijklmnop.6") == b"u", "3.5.33 writes another index than 3.5.1"
+    assert world.user_of(b"abcdefghijklmnop.7") == b"u", "3.5.1 writes another index than 3.5.33"
     for wrong in (b"", b".", b"abcdefghijklmnop", b"abcdefghijklmnop.", b"abcdefghijklmnop.x", b"abcdefghijklmnoP.7"):
         assert world.user_of(wrong) is None, wrong
 
@@ -86,7 +86,7 @@ def test_an_unknown_token_may_come_with_a_later_entry() -> None:
     token = world.log_in(index=7)
 
     assert world.tokens.pending_index(token) == 0
-    assert world.tokens.pending_index(b"somebodyelsesone.9") == 9
+    assert world.tokens.pending_index(b"somebodyelsesone.9") == 10
     for wrong in (b"", b"x", b"x.", b"x.-1", b"x." + b"9" * 5000):
         assert world.tokens.pending_index(wrong) == 0
 

@@ -68,7 +68,7 @@ def test_a_wrong_token_is_worse_than_none(world: World) -> None:
     assert authenticator.identify(CallWith(token=b"other.1")) is INVALID_TOKEN
     assert authenticator.find(CallWith(token=b"other.1")) is None, "it may be one that is to come"
     assert world.authenticator().identify(CallWith()) is NO_AUTH_INFO
-    assert authenticator.pending_index(CallWith(token=b"other.12")) == 12
+    assert authenticator.pending_index(CallWith(token=b"other.12")) == 13
     assert authenticator.pending_index(CallWith(token=world.token)) == authenticator.pending_index(CallWith()) == 0
 
 
