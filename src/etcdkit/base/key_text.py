@@ -16,5 +16,5 @@ def safe_text(text: str) -> str:
 
 
 def _show_bytes(character: str) -> str:
-    errors = "surrogateescape" if "\udc80" <= character <= "\udcff" else "surrogatepass"
+    errors = "surrogateescape" if 0xDC80 <= ord(character) <= 0xDCFF else "surrogatepass"
     return "\\x" + character.encode("utf-8", errors).hex(" ").replace(" ", "\\x")

@@ -31,7 +31,7 @@ def run(session: Session) -> None:
 
 async def _scan(session: Session, tally: UsageTally) -> tuple[UsageReport, str]:
     """--command-timeout limits each read, not all of them together."""
-    client = session.make_async_client()
+    client = session.make_async_client(is_quiet=True)
     scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
     try:
         with closing(ProgressLine()) as progress:
