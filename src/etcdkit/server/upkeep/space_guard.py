@@ -60,6 +60,7 @@ class SpaceGuard:
         self._log = log
         self._next_check_at = 0.0
         self._is_busy = False
+        self._has_compacted = False  # and that has not made room yet
         self._has_warned = False
 
     def tick(self, now: float) -> None:
@@ -69,7 +70,7 @@ class SpaceGuard:
         self._next_check_at = now + CHECK_SECONDS
         limit = self._quota.limit_bytes
         if limit is None or self._backend.size_bytes() * 100 < limit * self._percent:
-            self._has_warned = False
+            self._has_compacted = self._has_warned = False
             return
         self._is_busy = True
         self._tasks.start(self._reclaim())
@@ -79,6 +80,7 @@ class SpaceGuard:
         free = size - self._backend.size_in_use_bytes()
         try:
             if free * 100 >= size * FREE_PERCENT_MIN:
+                self._has_compacted = False
                 await self._maintenance.defragment()
             elif self._raft.is_leader and not self._store.is_compacting:
                 await self._compact()
@@ -89,15 +91,27 @@ class SpaceGuard:
 
     async def _compact(self) -> None:
         revision = self._store.current_revision - KEPT_REVISIONS
-        if revision > self._store.compact_revision:
-            log_info(self._log, "compacting, because the database comes near its quota", revision=revision)
-            await self._service.call(kinds.COMPACTION, rpc_pb2.CompactionRequest(revision=revision))
-        elif not self._has_warned:
+        can_compact = revision > max(self._store.compact_revision, 0)
+        if (self._has_compacted or not can_compact) and not self._has_warned:
             self._has_warned = True
             log_warn(
                 self._log,
-                "the database comes near its quota, and there is no history left to remove: "
-                "delete keys, or start the members with a larger --quota-backend-bytes",
+                f"the database comes near its quota, and {self._advice()}, "
+                "or start the members with a larger --quota-backend-bytes",
                 current_db_size_bytes=self._backend.size_bytes(),
                 quota_backend_bytes=self._quota.limit_bytes,
             )
+        if can_compact:
+            log_info(self._log, "compacting, because the database comes near its quota", revision=revision)
+            await self._service.call(kinds.COMPACTION, rpc_pb2.CompactionRequest(revision=revision))
+            self._has_compacted = True
+
+    def _advice(self) -> str:
+        revision = self._store.current_revision
+        if self._store.compact_revision >= revision:
+            return "there is no history left to remove: delete keys"
+        # How much of it is history is not known before it is removed.
+        return (
+            f"the keys and the last {KEPT_REVISIONS} revisions, which are kept, fill it: "
+            f"run `etcdctl compaction {revision}`. If that makes no room, delete keys"
+        )

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcdkit.pb.rpc_pb2 import NOSPACE, PutRequest
+from etcdkit.pb.rpc_pb2 import NOSPACE, CompactionRequest, PutRequest
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.space_guard import CHECK_SECONDS, KEPT_REVISIONS
 from etcdkit.state.request import proposal as kinds
@@ -67,16 +67,32 @@ def test_far_below_the_quota_nothing_is_removed(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_without_history_to_remove_the_operator_is_told_once(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("size", "count", "is_compacted", "advice"),
+    [
+        (1_000_000, 5, False, "last 1000 revisions, which are kept, fill it: run `etcdctl compaction 6`"),
+        (5_000, KEPT_REVISIONS + 10, False, "last 1000 revisions, which are kept, fill it"),
+        (1_000_000, 5, True, "there is no history left to remove: delete keys"),
+    ],
+)
+def test_the_log_says_once_what_fills_the_store(tmp_path, size, count, is_compacted, advice):
     lines = Lines()
 
     async def scenario() -> None:
         async with running_server(tmp_path, **SETTINGS) as (server, _):
             server.upkeep._space._log = logger_with(lines)
             checks = Checks(server)
-            await put(server, b"a", 1_000_000, 5)
+            if is_compacted:
+                for number in range(count):
+                    await put(server, b"%d" % number, size, 1)
+                await server.service.call(kinds.COMPACTION, CompactionRequest(revision=server.store.current_revision))
+            else:
+                await put(server, b"a", size, count)
             for _ in range(3):
                 await checks.check()
+                if count > KEPT_REVISIONS:  # so there is a little to compact at each check
+                    await put(server, b"a", size, 1)
 
     run(scenario())
-    assert len([line for line in lines.lines if "there is no history left to remove" in line["msg"]]) == 1
+    [warning] = [line["msg"] for line in lines.lines if line["level"] == "warn"]
+    assert advice in warning
