@@ -36,7 +36,7 @@ Each tells of something that does not exist here. Those marked *0* are shown, an
 
 def page_text() -> str:
     rows = sorted(_row(family) for family in (*FAMILIES, *HEALTH_FAMILIES, *PROXY_FAMILIES, *ELSEWHERE))
-    table = f"\n{len(rows)} families of etcd:\n\n| metric | kind | labels | |\n| --- | --- | --- | --- |\n"
+    table = f"\n{len(rows)} families:\n\n| metric | kind | labels | |\n| --- | --- | --- | --- |\n"
     absent = "".join(f"| `{name}`{' *0*' if is_shown else ''} | {why} |\n" for name, is_shown, why in NOT_HERE)
     return INTRODUCTION + table + "".join(rows) + ABSENT + absent
 

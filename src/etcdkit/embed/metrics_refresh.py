@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
+from etcdkit.base.disk_space import free_bytes, reserve_for
 from etcdkit.base.ids import format_id
 from etcdkit.server.metrics.histogram import observe_child
 from etcdkit.server.metrics.source import (
@@ -110,7 +111,11 @@ def _refresh_disk(source: MetricsSource, server: Server) -> None:
     source.wal_write_bytes_total = wal.written_bytes
     source.backend_commit_duration_seconds.observe_many(backend.take_commit_durations())
     source.db_total_size_in_bytes = backend.size_bytes()
-    source.db_total_size_in_use_in_bytes = backend.size_in_use_bytes()
+    source.db_total_size_in_use_in_bytes = used = backend.size_in_use_bytes()
+    try:
+        source.disk_free_bytes, source.defrag_needed_bytes = free_bytes(snapshotter.directory), used + reserve_for(used)
+    except OSError:
+        source.disk_free_bytes = source.defrag_needed_bytes = 0
     while snapshotter.save_durations:
         encoding, writing = snapshotter.save_durations.popleft()
         source.snap_save_marshalling_duration_seconds.observe(encoding)

@@ -112,6 +112,8 @@ class MetricsSource:
     slow_read_indexes_total: int = 0
     read_indexes_failed_total: int = 0
     quota_backend_bytes: int = 0
+    disk_free_bytes: int = 0
+    defrag_needed_bytes: int = 0
     snapshot_apply_in_progress_total: int = 0
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
