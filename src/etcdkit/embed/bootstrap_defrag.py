@@ -1,6 +1,6 @@
 """Defragmentation at the start, before clients are served: `--experimental-bootstrap-defrag-threshold-megabytes`.
 
-Runs only if it would free at least that much space; 0 means never.
+Runs only if it would free at least that much space; 0 means never. Without room for the copy, it is skipped.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ import logging
 import time
 from typing import Final
 
+from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import StorageError
-from etcdkit.base.log import Duration, log_info
+from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs import JobError
 
@@ -32,7 +33,13 @@ def maybe_defragment(backend: Backend, threshold_megabytes: int, log: logging.Lo
         return False
     log_info(log, "defragmenting", **fields)
     started = time.perf_counter()
-    _defragment(backend)
+    try:
+        _defragment(backend)
+    except JobError as error:
+        if not is_no_space(error):
+            raise StorageError(str(error)) from error
+        log_warn(log, "Skipping defragmentation", error=str(error))
+        return False
     log_info(
         log,
         "finished defragmenting directory",
@@ -47,10 +54,7 @@ def maybe_defragment(backend: Backend, threshold_megabytes: int, log: logging.Lo
 
 def _defragment(backend: Backend) -> None:
     job = backend.start_defragment()
-    try:
-        while not job.poll():
-            backend.poll(time.monotonic())
-            if not backend.has_work():
-                time.sleep(POLL_SECONDS)
-    except JobError as error:
-        raise StorageError(str(error)) from error
+    while not job.poll():
+        backend.poll(time.monotonic())
+        if not backend.has_work():
+            time.sleep(POLL_SECONDS)

@@ -46,6 +46,7 @@ def open_backend(
         log_info(log, "recovered the store from a received snapshot", path=str(received))
         if backend.consistent_index < snapshot.index:
             backend.end_entry(snapshot.index, snapshot.term)
+            backend.flush()  # only then the file can be removed
     log_info(log, "opened backend db", path=str(folders.member / "store"), took=Duration(time.perf_counter() - started))
     maybe_defragment(backend, config.bootstrap_defrag_threshold_megabytes, log)
     return backend

@@ -12,6 +12,7 @@ from etcdkit.embed.member_files import open_backend
 from etcdkit.server.bootstrap.recover import Folders, recover
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
+from tests.small_disk import MIB, small_disk
 from tests.unit.embed.running_server import make_config
 from tests.unit.server.member_on_disk import IDENTITY
 
@@ -63,3 +64,12 @@ def test_the_flag_decides(tmp_path: Path, threshold: int, is_done: bool) -> None
     assert (backend.size_bytes() < size - 3 * MEGABYTE) == is_done
     backend.close()
     recovered.wal.close()
+
+
+def test_without_room_for_the_copy_the_member_starts_as_it_is(tmp_path):
+    with small_disk(tmp_path / "disk", 16 * MIB) as disk:
+        backend = holey_backend(disk.path)
+        disk.leave_free(MIB // 2)
+        assert not maybe_defragment(backend, 3, silent_logger())
+        assert backend.get(AUTH, b"0") == bytes(64 * 1024)
+        backend.close()

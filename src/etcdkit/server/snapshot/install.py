@@ -4,9 +4,12 @@
 
 This order is safe if the member crashes. Before the WAL contains the snapshot as committed, a restart finds the old
 state. After that, it finds the snapshot; if the pointer was not switched yet, it builds the new store version from the
-file again. The file is kept until a later snapshot replaces it.
+file again. The file is removed once the new store version is current.
 
 Meanwhile, nothing else is written to the WAL, and no entry is applied: see server.consensus.loop.
+
+If the disk has no room for the new store version, the member keeps its old state and tries again: raft has accepted the
+snapshot already, and cannot take that back.
 
 Upstream: EtcdServer.applySnapshot, raftNode.start.
 """
@@ -16,10 +19,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
+from typing import Final
 
+from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.base.log import log_info
+from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Write
@@ -27,11 +33,13 @@ from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.restore import Restored, read_store
-from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.backend.bucket_store import Install, ServerBackend
 from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalBatch, WalSnapshot
+
+NO_SPACE_RETRY_SECONDS: Final = 5.0
 
 
 class SnapshotInstaller:
@@ -91,10 +99,8 @@ class SnapshotInstaller:
             if history is not None:
                 freeing = history.index.free_steps()  # the old keys by now
 
-        path = Path(self._snapshotter.db_file_path(snapshot.index))
-        job = self._backend.start_install(path, build_version, read_store, restore)
+        job = await self._build(Path(self._snapshotter.db_file_path(snapshot.index)), restore)
         try:
-            await wait_job(self._backend, job.is_built)
             await self._disk.run(self._make_durable(write, snapshot))
             job.switch()
             await wait_job(self._backend, job.poll)
@@ -103,7 +109,27 @@ class SnapshotInstaller:
             raise
         for _ in freeing:
             await asyncio.sleep(0)
+        # The database of Go's etcd can have a lower index than its snapshot. A restart needs the file until the commit.
+        await wait_job(self._backend, lambda: self._backend.committed_index >= snapshot.index)
+        await self._disk.run(partial(self._remove_files, snapshot.index))
         log_info(self._log, "applied snapshot", **fields)
+
+    async def _build(self, path: Path, restore: Callable[[Restored | None], None]) -> Install:
+        """Return the job once the new store version is built."""
+        while True:
+            job = self._backend.start_install(path, build_version, read_store, restore)
+            try:
+                await wait_job(self._backend, job.is_built)
+                return job
+            except BaseException as error:
+                job.cancel()
+                if not (isinstance(error, JobError) and is_no_space(error)):
+                    raise
+                log_warn(self._log, "cannot apply the snapshot yet; trying again soon", error=str(error))
+            await asyncio.sleep(NO_SPACE_RETRY_SECONDS)
+
+    def _remove_files(self, index: int) -> None:
+        self._snapshotter.release_snap_dbs(index + 1)
 
     def _make_durable(self, write: Write, snapshot: Snapshot) -> Callable[[], None]:
         """Return the disk thread's job. The WAL records are encoded here, on the event loop, in log order."""
@@ -114,7 +140,6 @@ class SnapshotInstaller:
             for batch in batches:
                 self._wal.persist(batch)
             self._wal.release_lock_to(snapshot.index)
-            self._snapshotter.release_snap_dbs(snapshot.index)
 
         return persist
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from typing import Final
 
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import ConfState, Message
@@ -27,6 +28,8 @@ from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.transport.peer import PeerNetwork
+
+_ABOVE_ALL_INDEXES: Final = 1 << 64
 
 
 class Snapshots:
@@ -86,6 +89,9 @@ class Snapshots:
             on_restored=on_restored,
             log=environment.log,
         )
+        if backend.committed_index >= recovered.snapshot.index:
+            # Left by an earlier run. They would take the room of the next snapshot.
+            recovered.snapshotter.release_snap_dbs(_ABOVE_ALL_INDEXES)
 
     @property
     def is_busy(self) -> bool:

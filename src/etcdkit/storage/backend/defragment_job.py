@@ -12,8 +12,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Protocol
 
-import lmdb
-
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.jobs import Host, JobError
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
@@ -128,12 +126,11 @@ def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[
     """Return the task that copies `old` into a new store version and opens it."""
 
     def copy() -> StoreVersion:
-        path = store.begin_version()
+        path = store.copy_version(old)
         try:
-            old.env.copy(str(path), compact=True)
             _read_into_cache(path / "data.mdb")
             return StoreVersion(path, map_size=map_size)
-        except (lmdb.Error, OSError, StorageError):
+        except (OSError, StorageError):
             store.remove(path)
             raise
 

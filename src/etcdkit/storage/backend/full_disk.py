@@ -5,16 +5,13 @@ LMDB reports a short write as `Input/output error`, which sounds like a broken d
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.disk_space import NO_SPACE_TEXT, RESERVE_BYTES_MIN, free_bytes
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 from etcdkit.storage.rescue_command import rescue_hint
-
-# If less is free, the commit failed because the disk is full.
-FREE_BYTES_MIN: Final = 1024 * 1024
 
 # LMDB's names for damaged pages.
 DAMAGED: Final = ("MDB_CORRUPTED", "MDB_PAGE_NOTFOUND")
@@ -27,9 +24,9 @@ def explain_failure(failure: StorageError, path: Path) -> StorageError:
     if "MDB_MAP_FULL" in str(failure):
         return StorageError(f"{failure}: {NO_ADDRESSES_HINT}")
     try:
-        free = shutil.disk_usage(path).free
+        free = free_bytes(path)
     except OSError:
         return failure
-    if free >= FREE_BYTES_MIN:
+    if free >= RESERVE_BYTES_MIN:
         return failure
-    return StorageError(f"{failure}: no space left on device below {path}: free some, then start the member again")
+    return StorageError(f"{failure}: {NO_SPACE_TEXT} below {path}: free some, then start the member again")

@@ -290,10 +290,9 @@ class Layers:
 
     def _renew_reader(self) -> None:
         self._reader = BackendReader(self.version)
-        page_bytes: int = self.version.env.stat()["psize"]
-        self._page_bytes = page_bytes
-        self._file_bytes = (self.version.env.info()["last_pgno"] + 1) * page_bytes
-        self._used_bytes = min(self._file_bytes, self._reader.pages_in_use() * page_bytes)
+        self._page_bytes = int(self.version.env.stat()["psize"])
+        self._file_bytes = self.version.file_bytes()
+        self._used_bytes = min(self._file_bytes, self.version.used_bytes(self._reader.txn))
 
     def _poison(self, error: Exception) -> NoReturn:
         failure = error if isinstance(error, StorageError) else StorageError(f"backend: {error}")

@@ -79,17 +79,14 @@ def defragment_store(directory: Path, on_begin: Callable[[StoreSize], None]) -> 
         old = StoreVersion(current, readonly=True)
         try:
             on_begin(_size_of(old))
-            new = store.begin_version()
-            try:
-                old.env.copy(str(new), compact=True)
-            except lmdb.Error as error:
-                store.remove(new)
-                raise StorageError(f"cannot copy {current}: {error}") from error
+            new = store.copy_version(old)
+        except (lmdb.Error, OSError) as error:
+            raise StorageError(f"cannot copy {current}: {error}") from error
         finally:
             old.close()
         store.finish_version(new, origin="defragmentation")
         store.remove(current)
-        copy = StoreVersion(new, readonly=True)
+        copy = StoreVersion(new, readonly=True, is_shared=False)
         try:
             return _size_of(copy)
         finally:
@@ -101,7 +98,4 @@ def defragment_store(directory: Path, on_begin: Callable[[StoreSize], None]) -> 
 def _size_of(version: StoreVersion) -> StoreSize:
     total = (version.path / "data.mdb").stat().st_size
     with version.env.begin() as txn:
-        trees = [txn.stat(db) for db in version.dbs]
-        pages = 2 + sum(tree["branch_pages"] + tree["leaf_pages"] + tree["overflow_pages"] for tree in trees)
-        used = pages * version.env.stat()["psize"]
-    return StoreSize(total, min(used, total))
+        return StoreSize(total, min(version.used_bytes(txn), total))

@@ -59,13 +59,6 @@ class BackendReader:
         else:
             yield from self._iterate_forward(bucket, start, end, size)
 
-    def pages_in_use(self) -> int:
-        """Return the pages that hold data: all databases, and the two meta pages."""
-        stats = [self.txn.stat(db) for db in self.dbs]
-        stats.append(self.version.env.stat())
-        pages = [stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"] for stat in stats]
-        return 2 + int(sum(pages))
-
     def close(self) -> None:
         """End the read transaction."""
         self.txn.abort()

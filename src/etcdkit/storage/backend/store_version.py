@@ -26,6 +26,7 @@ from typing import Any, Final
 
 import lmdb
 
+from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
 from etcdkit.storage.backend.map_size import (
@@ -40,10 +41,13 @@ from etcdkit.storage.backend.page_check import check_pages
 from etcdkit.storage.backend.wholeness import check_whole
 from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.wal.files import preallocate
 
 SCHEMA_VERSION: Final = 1
 # LMDB's default. Every process and every read transaction takes one slot.
 READERS_MAX: Final = 126
+# The size of LMDB's lock file: a header, and 64 bytes for each reader.
+LOCK_FILE_BYTES: Final = 128 + 64 * READERS_MAX
 
 _POINTER: Final = "current"
 _BUILDING: Final = "building"
@@ -78,6 +82,8 @@ class StoreVersion:
         file_bytes = data.stat().st_size if data.exists() else 0
         self._map_bytes = max(file_bytes, 1) if readonly else choose_map_bytes(file_bytes, map_size)
         try:
+            if not readonly:
+                _allocate_lock_file(path / "lock.mdb")
             self.env = lmdb.open(
                 os.fspath(path),
                 lib_version=ENGINES[file_format],
@@ -93,12 +99,18 @@ class StoreVersion:
             raise StorageError(f"cannot open the store {path}: {error}. {rescue_hint(path.parent)}") from error
         except lmdb.MemoryError as error:
             raise StorageError(f"cannot open the store {path}: {error}: {NO_ADDRESSES_HINT}") from error
-        except lmdb.Error as error:
+        except (lmdb.Error, OSError) as error:
             raise StorageError(f"cannot open the store {path}: {error}") from error
 
     def file_bytes(self) -> int:
         """Return the size of the file after the latest commit of any process, also if the file was removed."""
         return int((self.env.info()["last_pgno"] + 1) * self.env.stat()["psize"])
+
+    def used_bytes(self, txn: Any) -> int:
+        """Return the size of the pages that hold data in `txn`: all databases, and the two meta pages."""
+        stats = [self.env.stat(), *[txn.stat(db) for db in self.dbs]]
+        pages = [stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"] for stat in stats]
+        return int((2 + sum(pages)) * stats[0]["psize"])
 
     def find_larger_map(self, file_bytes: int) -> int | None:
         """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
@@ -187,6 +199,8 @@ class StoreFolder:
 
     def _make_current(self, old: StoreVersion | None, map_size: int) -> StoreVersion:
         """Make a new current version with the items of `old`."""
+        if old is not None:
+            self._check_room_for_copy(old)
         version = StoreVersion(self.begin_version(), map_size=map_size)
         try:
             if old is not None:
@@ -208,6 +222,22 @@ class StoreFolder:
         sync_directory(path)
         sync_directory(self.directory)
         return path
+
+    def copy_version(self, old: StoreVersion) -> Path:
+        """Make a compact copy of `old`, as an unfinished version. Raise OSError or lmdb.Error; then nothing is left."""
+        self._check_room_for_copy(old)
+        path = self.begin_version()
+        try:
+            old.env.copy(str(path), compact=True)
+        except BaseException:
+            self.remove(path)
+            raise
+        return path
+
+    def _check_room_for_copy(self, old: StoreVersion) -> None:
+        with old.env.begin() as txn:
+            size = old.used_bytes(txn)
+        check_room(self.directory, size, reserve_bytes=reserve_for(size))
 
     def finish_version(self, path: Path, *, origin: str) -> None:
         """Make a completely built version the current one. This syncs its files."""
@@ -259,6 +289,15 @@ class StoreFolder:
         if not isinstance(number, int) or number < 1:
             raise StorageError(f"the pointer of the store {self.directory} names no version: {number!r}")
         return number
+
+
+def _allocate_lock_file(path: Path) -> None:
+    """Give LMDB's lock file its blocks. LMDB only maps it, and on a full disk a write to the map is a SIGBUS."""
+    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    try:
+        preallocate(descriptor, LOCK_FILE_BYTES)
+    finally:
+        os.close(descriptor)
 
 
 def write_atomically(path: Path, content: bytes) -> None:

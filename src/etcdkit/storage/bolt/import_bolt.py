@@ -17,10 +17,11 @@ from typing import Any
 
 import lmdb
 
+from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
+from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.long_keys import stored_item
-from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
@@ -110,10 +111,10 @@ def build_version(store: StoreFolder, path: Path, *, on_progress: Callable[[int]
                 _fill(version, reader, on_progress)
             finally:
                 version.close()
-        except lmdb.Error as error:
+        except (lmdb.Error, OSError) as error:
+            failure = explain_failure(StorageError(f"cannot take over {path}: {error}"), store.directory)
             store.remove(folder)
-            hint = f": {NO_ADDRESSES_HINT}" if isinstance(error, lmdb.MapFullError) else ""
-            raise StorageError(f"cannot take over {path}: {error}{hint}") from error
+            raise failure from error
         except BaseException:
             store.remove(folder)
             raise
@@ -132,6 +133,7 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
                 bytes_waiting += sum([len(value) for _, value in items])
                 if bytes_waiting >= COMMIT_BYTES:
                     bytes_waiting = 0
+                    _check_room_for_commit(version, txn)
                     txn.commit()
                     # With few addresses, the map is smaller than was asked for.
                     if size := version.find_larger_map((version.path / "data.mdb").stat().st_size):
@@ -139,10 +141,17 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
                     txn = version.env.begin(write=True)
                     if on_progress is not None:
                         on_progress(items_done)
+        _check_room_for_commit(version, txn)
     except BaseException:
         txn.abort()
         raise
     txn.commit()
+
+
+def _check_room_for_commit(version: StoreVersion, txn: Any) -> None:
+    """Raise OSError. The size of the bbolt file does not tell how large the store will be."""
+    size = version.used_bytes(txn)
+    check_room(version.path.parent, max(0, size - version.file_bytes()), reserve_bytes=reserve_for(size))
 
 
 def _put(txn: Any, db: Any, bucket: Bucket, items: list[tuple[bytes, bytes]]) -> None:

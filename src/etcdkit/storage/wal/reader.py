@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
+from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.storage.wal import files
 from etcdkit.storage.wal.names import SegmentName, check_sequence, list_segments, select_segments
@@ -142,13 +143,18 @@ def _refuse_record(segment: Segment, payload: bytes, fault: MalformedRecord) -> 
 
 
 def repair(path: str, fd: int, end: int) -> None:
-    """Cut off the torn tail. The original is kept as `.broken`, and the rest is synced."""
-    broken = path + ".broken"
-    files.write_atomically(broken, files.read_whole(fd, path))
+    """Cut off the torn tail. The original is kept as `.broken` if the disk has room, and the rest is synced."""
+    original, outcome = files.read_whole(fd, path), f"kept as {path}.broken"
+    try:
+        check_room(path, len(original), reserve_bytes=reserve_for(len(original)))
+    except OSError as error:  # nothing in a torn tail was acknowledged, so the member need not wait for room
+        outcome = f"not kept: {error}"
+    else:
+        files.write_atomically(path + ".broken", original)
     with files.storage_errors(f"wal: cannot repair {path}"):
         os.ftruncate(fd, end)
         os.fsync(fd)
-    _log.warning("repaired WAL file: %s was cut at offset %d; the original is kept as %s", path, end, broken)
+    _log.warning("repaired WAL file: %s was cut at offset %d; the original is %s", path, end, outcome)
 
 
 def _load(directory: str, names: list[SegmentName]) -> Iterator[SegmentBytes]:

@@ -28,6 +28,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base.disk_space import RESERVE_BYTES_MIN, free_bytes
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.storage.wal import files, reader
@@ -292,8 +293,12 @@ class Wal:
             self._cut(batch.cut)
         elif batch.must_sync:
             self._sync(fd)
-            if self._next_fd is None and batch.offset > self._segment_bytes // 2:
+            if self._next_fd is None and batch.offset > self._segment_bytes // 2 and self._has_room_for_next():
                 self._prepare_next()
+
+    def _has_room_for_next(self) -> bool:
+        """Only the cut needs the next segment. Until then, a copy of the store may end and give its space back."""
+        return free_bytes(self.directory) >= self._segment_bytes + RESERVE_BYTES_MIN
 
     def _sync(self, fd: int) -> None:
         if not self._is_synced:

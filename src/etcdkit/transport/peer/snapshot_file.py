@@ -5,8 +5,8 @@
 
 Rules
   * Received bytes wait in memory up to a limit. Then the connection is not read until a thread has written them.
-  * The WAL is on the same disk, and a member that cannot write its WAL stops: a snapshot never uses the last free
-    space.
+  * A snapshot is refused if the disk has no room for the file and for the store that is built from it. Go's etcd does
+    not announce the size: then only the room for the file is checked here.
 
 Upstream: snap.Snapshotter.SaveDBFrom.
 """
@@ -22,12 +22,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.tasks import run_on_thread
 
 # Received bytes that may wait: a few of the pieces that a thread writes at once.
 WAITING_BYTES_MAX: Final = 4 << 20
-# Twice the size of the next WAL segment (64 MB), and some more.
-SPACE_KEPT_BYTES: Final = 192 << 20
 _NAMES_TRIED_MAX: Final = 100
 
 
@@ -97,7 +96,7 @@ class SnapshotFile:
     # ---- these run on a thread
 
     def _open(self, expected_bytes: int) -> None:
-        self._check_space(expected_bytes)
+        check_room(self._directory, 2 * expected_bytes, reserve_bytes=reserve_for(expected_bytes))
         for _ in range(_NAMES_TRIED_MAX):
             path = os.path.join(self._directory, f"tmp{self._rng.randrange(1 << 32)}")
             try:
@@ -110,16 +109,11 @@ class SnapshotFile:
 
     def _write(self, pieces: list[bytes]) -> None:
         data = b"".join(pieces)
-        self._check_space(len(data))
+        check_room(self._directory, len(data), reserve_bytes=reserve_for(self.size_bytes + len(data)))
         view = memoryview(data)
         while view:
             view = view[os.write(self._fd, view) :]
         self.size_bytes += len(data)
-
-    def _check_space(self, size_bytes: int) -> None:
-        space = os.statvfs(self._directory)
-        if space.f_bavail * space.f_frsize < size_bytes + SPACE_KEPT_BYTES:
-            raise OSError(errno.ENOSPC, "no space left for a received snapshot", self._directory)
 
     def _finish(self) -> None:
         os.fsync(self._fd)

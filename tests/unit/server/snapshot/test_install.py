@@ -11,11 +11,14 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.server.consensus.effects import Write
+from etcdkit.server.snapshot import install
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal import valid_snapshot_entries
+from tests.small_disk import MIB, small_disk
 from tests.unit.event_loop import run, until
+from tests.unit.log_lines import Lines, logger_with
 from tests.unit.server.member_on_disk import MemberOnDisk, copy_files, open_member
 from tests.unit.server.snapshot.leader_snapshot import (
     ALARMED_ID,
@@ -273,3 +276,59 @@ def test_a_change_of_members_that_waits_to_be_applied_gives_way_to_a_snapshot(tm
             assert not member.fatal.done()
 
     run(scenario())
+
+
+def test_without_room_for_the_new_store_the_member_waits_and_then_installs_it(tmp_path, monkeypatch):
+    """Go's etcd does not announce the size of a snapshot, so the transport cannot refuse it."""
+    monkeypatch.setattr(install, "NO_SPACE_RETRY_SECONDS", 0.01)
+    lines = Lines()
+
+    async def scenario(disk):
+        async with open_follower(tmp_path) as (follower, leader):
+            member = follower.member
+            member.snapshots._installer._log = logger_with(lines)
+            disk.leave_free(MIB // 2)
+            await follower.receive(leader)
+            await until(lambda: sum("no space left" in line.get("error", "") for line in lines.lines) >= 2)
+            assert not member.raft_loop.has_failed and follower.acknowledged() == 0
+            assert read(member.store, b"k0") == [b"v"]
+
+            disk.leave_free(4 * MIB)
+            await follower.wait_installed(leader)
+            assert read(member.store, b"of the leader") == [b"19"]
+            assert list(member.folders.snap.glob("*.snap.db")) == []
+
+    with small_disk(tmp_path / "disk", 80 * MIB) as disk:
+        (tmp_path / "live").symlink_to(disk.path)
+        run(scenario(disk))
+
+
+def test_the_file_stays_until_a_database_with_a_lower_index_has_that_of_its_snapshot(tmp_path):
+    async def scenario():
+        async with open_follower(tmp_path) as (follower, leader):
+            member, committed = follower.member, []
+            leader.snapshot.index += 3
+            release = member.snapshotter.release_snap_dbs
+
+            def note_and_release(index):
+                committed.append(member.backend.committed_index)
+                return release(index)
+
+            member.snapshotter.release_snap_dbs = note_and_release
+            await follower.receive(leader)
+            await follower.wait_installed(leader)
+            assert committed == [leader.snapshot.index]
+
+    run(scenario())
+
+
+def test_a_start_removes_the_files_of_snapshots_that_a_crash_has_left(tmp_path):
+    async def start():
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            return member.folders.snap
+
+    snap = run(start())
+    for name in ("0000000000000001.snap.db", "00000000000fffff.snap.db", "tmp123", "db.tmp.4"):
+        (snap / name).write_bytes(b"left")
+    assert list(run(start()).iterdir()) == []

@@ -9,7 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.full_disk import explain_failure
+from etcdkit.storage.backend.offline import defragment_store
+from tests.small_disk import MIB, small_disk
 
 
 def test_a_full_disk_is_named_and_another_failure_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -27,3 +30,23 @@ def test_a_damaged_page_names_the_command_that_helps() -> None:
     failure = StorageError("backend: mdb_cursor_get: MDB_CORRUPTED: Located page was wrong type")
     explained = str(explain_failure(failure, Path("/d/member/store/00000001")))
     assert explained.startswith(f"{failure}. ") and explained.endswith("restore /d --data-dir /d.restored")
+
+
+def test_a_store_without_room_for_its_lock_file_is_an_error_and_no_sigbus(tmp_path):
+    with small_disk(tmp_path / "disk", MIB) as disk:
+        backend = Backend.open(disk.path)
+        backend.close()
+        (backend.version.path / "lock.mdb").unlink()
+        disk.leave_free(0)
+        with pytest.raises(StorageError, match="No space left on device"):
+            Backend.open(disk.path)
+
+
+def test_an_offline_defragmentation_without_room_changes_nothing(tmp_path):
+    with small_disk(tmp_path / "disk", 8 * MIB) as disk:
+        Backend.open(disk.path).close()
+        before = sorted(disk.path.glob("store/**/*"))
+        disk.leave_free(MIB // 2)
+        with pytest.raises(StorageError, match="no space left on device"):
+            defragment_store(disk.path / "store", lambda size: None)
+        assert sorted(disk.path.glob("store/**/*")) == before

@@ -1,21 +1,30 @@
-"""The export to a stream: a client that does not read keeps no read transaction open."""
+"""The export to a stream: what a slow reader costs, with and without room on the disk."""
 
 from __future__ import annotations
 
 import hashlib
 import os
+import select
+import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
+from etcdkit.base.disk_space import RESERVE_BYTES
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.bolt import export
 from etcdkit.storage.schema.buckets import KEY
-from tests.exports import export_to_file
+from tests.exports import export_to_file, save_stream
 from tests.patience import PATIENCE_SECONDS
+from tests.small_disk import MIB, small_disk
+
+STORE_BYTES = 8 * MIB
 
 
 def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -35,3 +44,61 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch:
         assert stream.read(len(content) + 32) == content + hashlib.sha256(content).digest()
         exported.result()
     os.close(far)
+
+
+def start_slow_export(backend, monkeypatch):
+    """Return a job that has begun. Its child takes the reader for a slow one at once."""
+    popen = subprocess.Popen
+    program = "import sys, etcdkit.storage.bolt.export as e; e.STREAM_SECONDS_MAX = 0; sys.exit(e.main(sys.argv[1:]))"
+    with monkeypatch.context() as patch:
+        patch.setattr(subprocess, "Popen", lambda words, **more: popen([words[0], "-c", program, *words[-3:]], **more))
+        job = backend.start_export()
+        while not job.poll():
+            backend.poll(time.monotonic())
+            time.sleep(0.005)
+    return job
+
+
+@contextmanager
+def store_on(disk):
+    with closing(Backend.open(disk.path)) as backend:
+        backend.put(KEY, b"large", os.urandom(STORE_BYTES))
+        backend.end_entry(1, 1)
+        backend.flush()
+        yield backend
+
+
+def rewrite(backend, size):
+    backend.put(KEY, b"other", bytes(size))
+    backend.end_entry(backend.consistent_index + 1, 1)
+    backend.flush()
+
+
+def test_a_slow_reader_gets_all_from_a_nearly_full_disk(tmp_path, monkeypatch):
+    with small_disk(tmp_path / "disk", 4 * STORE_BYTES) as disk, store_on(disk) as backend:
+        for share in (0.2, 0.2, 0.8, 0.8, 1.5, 1.5):
+            disk.leave_free(share * STORE_BYTES)
+            job = start_slow_export(backend, monkeypatch)
+            assert select.select([job.stream], [], [], PATIENCE_SECONDS)[0]
+            rewrite(backend, 1000)
+            assert disk.free_bytes > share * STORE_BYTES - MIB // 4, "a spool file was made"
+            assert save_stream(job, tmp_path / "db").stat().st_size > STORE_BYTES
+
+
+@pytest.mark.parametrize("is_spooled", [False, True])
+def test_a_stalled_export_ends_before_the_store_fills_the_disk(tmp_path, monkeypatch, is_spooled):
+    size = 3 * RESERVE_BYTES if is_spooled else 2 * STORE_BYTES
+    with small_disk(tmp_path / "disk", size) as disk, store_on(disk) as backend:
+        free = disk.free_bytes
+        with closing(start_slow_export(backend, monkeypatch)) as job:
+            assert select.select([job.stream], [], [], PATIENCE_SECONDS)[0]
+            assert (disk.free_bytes <= free - STORE_BYTES) == is_spooled
+            disk.leave_free(2 * MIB)
+            if not is_spooled:
+                rewrite(backend, 3 * MIB // 2)
+            with pytest.raises(JobError, match="no space left on device"):
+                while not job.poll_end():
+                    backend.poll(time.monotonic())
+                    time.sleep(0.005)
+        assert (disk.free_bytes > STORE_BYTES) == is_spooled
+        rewrite(backend, 1000)

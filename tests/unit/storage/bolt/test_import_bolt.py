@@ -13,6 +13,7 @@ from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.small_disk import MIB, small_disk
 from tests.unit.storage.stored import store_origin
 
 Content = dict[bytes, list[tuple[bytes, bytes]]]
@@ -119,3 +120,18 @@ def test_the_map_grows_during_an_import_with_few_addresses(tmp_path, monkeypatch
         assert backend.scan(buckets.KEY, b"", None) == records
     finally:
         backend.close()
+
+
+def test_a_take_over_without_room_leaves_nothing_and_can_be_repeated(tmp_path):
+    records = [(encode_revision(main, 0), bytes(100_000)) for main in range(2, 82)]
+    path = write_bolt(tmp_path / "db", content_at(9) | {b"key": records})
+    with small_disk(tmp_path / "disk", 32 * MIB) as disk:
+        for share in (0, 0.2, 0.2, 0.8, 0.8, 1.1):
+            disk.leave_free(share * path.stat().st_size)
+            with pytest.raises(StorageError, match="(?i)no space left on device"):
+                import_bolt(path, disk.path)
+            assert [entry.name for entry in (disk.path / "store").iterdir()] == ["lock"]
+        for _ in range(2):
+            disk.leave_free(1.5 * path.stat().st_size)
+            import_bolt(path, disk.path)
+            assert disk.large_files() == ["data.mdb"]

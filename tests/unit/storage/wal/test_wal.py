@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState
 from etcdkit.storage.wal import SEGMENT_BYTES, Wal, WalSnapshot, read_contents, valid_snapshot_entries
+from tests.small_disk import MIB, small_disk
 from tests.unit.storage.wal.logs import decode_log
 
 SMALL = 4096
@@ -474,3 +475,34 @@ def test_zeros_ahead_of_small_writes_cost_no_record(tmp_path: Path) -> None:
             written.append(put(wal, len(written) + 1, entry_bytes).data)
             assert segments(tmp_path / "wal")[-1].stat().st_size == size
         wal.close()
+
+
+def test_the_next_segment_waits_for_room_until_the_cut(tmp_path):
+    with small_disk(tmp_path / "disk", 8 * MIB) as disk:
+        wal = Wal.create(str(disk.path / "wal"), b"meta", segment_bytes=MIB)
+        disk.leave_free(MIB // 2)
+        put(wal, 1, size=700_000)
+        assert disk.free_bytes == MIB // 2
+        disk.leave_free(4 * MIB)
+        put(wal, 2)
+        assert disk.free_bytes == 3 * MIB
+        wal.close()
+
+
+def test_a_torn_tail_is_repaired_without_room_for_the_original(tmp_path, caplog):
+    with small_disk(tmp_path / "disk", 8 * MIB) as disk:
+        directory = disk.path / "wal"
+        wal = Wal.create(str(directory), b"meta", segment_bytes=MIB)
+        first = put(wal, 1)
+        put(wal, 2, size=100_000)
+        wal.close()
+        with segments(directory)[0].open("r+b") as file:
+            file.seek(8192)
+            file.write(bytes(200_000))
+        disk.leave_free(MIB // 2)
+
+        wal, contents = Wal.open(str(directory), WalSnapshot(), segment_bytes=MIB)
+        wal.close()
+
+        assert contents.entries == [first] and list(directory.iterdir()) == segments(directory)
+        assert "not kept: [Errno 28] no space left on device" in caplog.text

@@ -1,0 +1,199 @@
+"""Work that writes a large file, on a disk with little room: it succeeds or fails alone, and leaves nothing.
+
+Each kind runs twice in a row, under writes, with 0.2, 0.8 and 1.5 times the store's size free.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import threading
+import time
+import urllib.request
+from contextlib import contextmanager
+
+import pytest
+
+from etcdkit import Client, EtcdError
+from etcdkit.server.bootstrap.from_snapshot import check_digest
+from etcdkit.storage.bolt.import_bolt import read_consistent_index
+from tests.e2e.writers import Ledger
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import start_reference_etcd
+from tests.reference_cluster import start_reference_cluster
+from tests.small_disk import MIB, small_disk
+
+pytestmark = pytest.mark.slow
+
+STORE_BYTES = 16 * MIB
+DISK_BYTES = 64_000_000 + 5 * STORE_BYTES
+SHARES = (0.2, 0.2, 0.8, 0.8, 1.5, 1.5)
+NO_SPACE = "no space left on device"
+OWN_FILES = ["0000000000000000-0000000000000000.wal", "data.mdb"]
+SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
+
+
+@pytest.fixture
+def disk(tmp_path):
+    with small_disk(tmp_path / "disk", DISK_BYTES) as mounted:
+        yield mounted
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def wait_tidy(disk):
+    """Wait until the replaced store has given its space back: its folder is removed last."""
+    wait_until(lambda: len(list(disk.path.glob("data/member/store/0*"))) == 1)
+    assert disk.large_files() == OWN_FILES
+
+
+def metric(member, name):
+    with urllib.request.urlopen(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS) as answer:
+        return float(re.search(rf"^{name} (\S+)", answer.read().decode(), re.MULTILINE)[1])
+
+
+def fill(client, member):
+    """Return when the store is on the disk."""
+    for number in range(STORE_BYTES // MIB):
+        client.put(f"large/{number}", os.urandom(MIB))
+    wait_until(lambda: max(path.stat().st_size for path in member.data_dir.rglob("data.mdb")) > STORE_BYTES)
+
+
+@contextmanager
+def under_writes(endpoint):
+    """No write may fail, and all of them must be there at the end."""
+    ledger, is_over, errors = Ledger(), threading.Event(), []
+
+    def write():
+        with Client(endpoint, timeout=PATIENCE_SECONDS) as client:
+            while not is_over.wait(0.05):
+                key = b"small/%d" % len(ledger.acknowledged)
+                try:
+                    ledger.note(key, key, client.put(key, key))
+                except EtcdError as error:
+                    errors.append(error)
+                    return
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        ledger.wait_for(1)
+        yield
+        ledger.wait_for(len(ledger.acknowledged) + 1)
+    finally:
+        is_over.set()
+        writer.join()
+    assert errors == []
+    ledger.check(endpoint)
+
+
+@contextmanager
+def filled_member(tmp_path, disk, *flags):
+    with (
+        start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), flags=flags) as member,
+        Client(member.endpoint, timeout=PATIENCE_SECONDS) as client,
+    ):
+        fill(client, member)
+        with under_writes(member.endpoint):
+            yield member, client
+
+
+def test_a_backup_needs_no_room(tmp_path, disk):
+    with filled_member(tmp_path, disk) as (_, client):
+        for share in SHARES:
+            disk.leave_free(share * STORE_BYTES)
+            client.maintenance.save_snapshot(tmp_path / "backup.db")
+            check_digest(tmp_path / "backup.db", check_hash=True)
+            assert read_consistent_index(tmp_path / "backup.db") > STORE_BYTES // MIB
+            assert disk.large_files() == OWN_FILES
+
+
+def test_a_defragmentation_runs_only_with_the_room_that_the_metrics_name(tmp_path, disk):
+    with filled_member(tmp_path, disk) as (member, client):
+        for share in (*SHARES, 1.05):
+            disk.leave_free(share * STORE_BYTES)
+            has_room = metric(member, "etcdkit_disk_free_bytes") >= metric(member, "etcdkit_defrag_needed_bytes")
+            assert has_room == (share == 1.5)
+            if has_room:
+                client.maintenance.defragment(member.endpoint)
+            else:
+                with pytest.raises(EtcdError, match=NO_SPACE):
+                    client.maintenance.defragment(member.endpoint)
+            wait_tidy(disk)
+
+
+@contextmanager
+def leader_and_learner(tmp_path, disk, *, on_disk):
+    """Yield the leader, the learner, which is stopped, and a client. The member named `on_disk` has the small disk."""
+    (disk.path / "data").mkdir(mode=0o700)
+    (tmp_path / f"{on_disk}.etcd").symlink_to(disk.path / "data")
+    ours = ours_binary("etcd")
+    with start_reference_cluster(tmp_path, 1, binaries=[ours], flags=SHORT_LOG) as cluster:
+        learner = cluster.add_member(learner=True, start=False, binary=ours)
+        leader = cluster.members[0]
+        with Client(leader.endpoint, timeout=PATIENCE_SECONDS) as client:
+            fill(client, leader)
+            with under_writes(leader.endpoint):
+                yield leader, learner, client
+
+
+def leave_behind(learner, client):
+    """Kill the learner, and write until it needs a snapshot. Return the revision."""
+    learner.kill()
+    return max(client.put("counter", str(number)) for number in range(220))
+
+
+def count_lines(member, text):
+    return member.log_path.read_text().count(text) if member.log_path.exists() else 0
+
+
+def wait_caught_up(learner, revision, *, snapshots):
+    wait_until(lambda: count_lines(learner, '"applied snapshot"') >= snapshots)
+
+    def has_revision():
+        try:
+            return metric(learner, "etcd_debugging_mvcc_current_revision") >= revision
+        except OSError:  # its port is not open yet
+            return False
+
+    wait_until(has_revision)
+
+
+def test_a_snapshot_for_a_follower_needs_no_room(tmp_path, disk):
+    with leader_and_learner(tmp_path, disk, on_disk="m0") as (leader, learner, client):
+        for share in SHARES:
+            revision = leave_behind(learner, client)
+            applied = count_lines(learner, '"applied snapshot"')
+            disk.leave_free(share * STORE_BYTES)
+            learner.start(wait=False)
+            wait_caught_up(learner, revision, snapshots=applied + 1)
+            assert disk.large_files() == OWN_FILES
+        assert count_lines(leader, NO_SPACE) == 0
+
+
+def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_path, disk):
+    with leader_and_learner(tmp_path, disk, on_disk="m1") as (_, learner, client):
+        revision = leave_behind(learner, client)
+        learner.start(wait=False)
+        wait_caught_up(learner, revision, snapshots=1)
+        wait_tidy(disk)
+        for shares in (SHARES, ()):
+            revision = leave_behind(learner, client)
+            applied = count_lines(learner, '"applied snapshot"')
+            disk.leave_free((shares[0] if shares else 2.5) * STORE_BYTES)
+            learner.start(wait=False)
+            for share in shares:
+                disk.leave_free(share * STORE_BYTES)
+                refusals = count_lines(learner, NO_SPACE)
+                wait_until(lambda refusals=refusals: count_lines(learner, NO_SPACE) > refusals)
+                assert disk.large_files() == OWN_FILES
+            if shares:
+                disk.leave_free(2.5 * STORE_BYTES)
+            wait_caught_up(learner, revision, snapshots=applied + 1)
+            wait_tidy(disk)
