@@ -15,6 +15,7 @@ from typing import Any, Final
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import INT64_MAX, Fields, encode
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
+from etcdkit.client.aio.places import is_place
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import range_request
 from etcdkit.pb import rpc_pb2 as rpc
@@ -84,7 +85,7 @@ def _find_queues(leases: Iterable[rpc.LeaseTimeToLiveResponse]) -> Sequence[byte
 async def _read_queue(calls: ClusterCalls, name: bytes) -> dict[str, Any] | None:
     """Return who holds a lock and who waits, in the order of their coming."""
     answer = await calls.call(method.KV_RANGE, range_request(name + b"/", prefix=True))
-    places = [pair for pair in answer.kvs if pair.lease and pair.key == name + b"/%x" % pair.lease]
+    places = [pair for pair in answer.kvs if is_place(name + b"/", pair)]
     if not places:
         return None
     places.sort(key=lambda pair: pair.create_revision)
