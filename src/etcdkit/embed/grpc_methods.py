@@ -91,16 +91,16 @@ def _make_header(server: Server) -> HeaderEncoder:
     )
 
 
+def _make_slow_calls(server: Server, config: Config) -> SlowCalls:
+    seconds = config.warning_unary_request_duration_seconds
+    return SlowCalls(server.log, slow_seconds=seconds, call_later=server.environment.loop.call_later)
+
+
 def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> GrpcApi:
     service, raft, tasks, state = server.service, server.raft, server.tasks, server.state
     renewer, reconfiguration = server.leases.renewer, server.cluster.reconfiguration
     header, has_leader = _make_header(server), lambda: raft.leader_id != 0
-    slow_calls = SlowCalls(
-        server.log,
-        slow_seconds=config.warning_unary_request_duration_seconds,
-        call_later=server.environment.loop.call_later,
-    )
-    dispatcher = Dispatcher(service, header, tasks, slow_calls)
+    dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
     kv = KvApi(
         service,
         server.reads,
