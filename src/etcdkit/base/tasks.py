@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from typing import TypeVar
+from collections.abc import Callable, Coroutine, Generator
+from time import monotonic
+from typing import Final, TypeVar
 
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.isolation import is_fatal, report_failure
 
 ResultT = TypeVar("ResultT")
+
+# As long as one connection may use the loop in a turn.
+TURN_SECONDS: Final = 0.002
 
 
 class TaskOwner:
@@ -63,6 +67,20 @@ class TaskOwner:
         else:
             refuse(unexpected(error))
             report_failure("a request", error)
+
+
+async def run_in_turns(steps: Generator[None, None, ResultT]) -> ResultT:
+    """Run a sliced job, and let other work run every TURN_SECONDS. A short job ends without a pause."""
+    until = monotonic() + TURN_SECONDS
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            result: ResultT = done.value
+            return result
+        if monotonic() > until:
+            await asyncio.sleep(0)
+            until = monotonic() + TURN_SECONDS
 
 
 async def run_on_thread(job: Callable[[], ResultT]) -> ResultT:

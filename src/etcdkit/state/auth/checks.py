@@ -19,7 +19,8 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.mvcc import txn_plan
-from etcdkit.state.mvcc.txn_plan import TxnPlan, read_nested
+from etcdkit.state.mvcc.answer import Steps, run_steps
+from etcdkit.state.mvcc.txn_plan import TxnPlan, walk_steps
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
 
@@ -34,21 +35,26 @@ class Permissions:
     def check_request(self, kind: int, request: Any, auth_info: AuthInfo) -> None:
         """Raise UserEmpty, AuthOldRevision or PermissionDenied."""
         if kind == kinds.PUT:
-            self._check_put(request, auth_info)
+            self._check_put(request, auth_info, None)
         elif kind == kinds.RANGE:
             self.auth.check_read(auth_info, request.key, request.range_end)
         elif kind == kinds.DELETE_RANGE:
             self._check_delete(request, auth_info)
+        elif kind == kinds.TXN and request.is_flat:
+            self._check_level(request, auth_info, set())
         elif kind == kinds.TXN:
-            self._check_txn(request, auth_info)
+            run_steps(self.txn_steps(request, auth_info))
         elif kind == kinds.LEASE_REVOKE:
             self.check_lease_use(request.ID, auth_info)
 
-    def _check_put(self, request: rpc_pb2.PutRequest, auth_info: AuthInfo) -> None:
+    def _check_put(self, request: rpc_pb2.PutRequest, auth_info: AuthInfo, leases: set[int] | None) -> None:
+        """`leases`: those that were checked for this transaction. Each may have many keys."""
         key = request.key
         self.auth.check_write(auth_info, key, b"")
-        if request.lease:
+        if request.lease and not (leases and request.lease in leases):
             self.check_lease_use(request.lease, auth_info)
+            if leases is not None:
+                leases.add(request.lease)
         if request.prev_kv:
             self.auth.check_read(auth_info, key, b"")
 
@@ -57,20 +63,19 @@ class Permissions:
         if request.prev_kv:
             self.auth.check_read(auth_info, request.key, request.range_end)
 
-    def _check_txn(self, plan: TxnPlan, auth_info: AuthInfo) -> None:
-        """Without recursion, because the client decides the depth. Nested levels are parsed here if necessary."""
-        pending = [plan]
-        while pending:
-            level = pending.pop()
-            for compare in level.compares:
-                self.auth.check_read(auth_info, compare.key, compare.range_end)
-            for op in (*level.success, *level.failure):
-                if op.kind == txn_plan.TXN:
-                    if not isinstance(op.request, TxnPlan):
-                        op.request = read_nested(op.request)
-                    pending.append(op.request)
-                elif op.kind != txn_plan.NOTHING:
-                    self.check_request(_KINDS[op.kind], op.request, auth_info)
+    def txn_steps(self, plan: TxnPlan, auth_info: AuthInfo) -> Steps[None]:
+        """Check a transaction in slices. Nested levels are parsed here if necessary."""
+        leases: set[int] = set()
+        return walk_steps(plan, lambda level: self._check_level(level, auth_info, leases))
+
+    def _check_level(self, level: TxnPlan, auth_info: AuthInfo, leases: set[int]) -> None:
+        for compare in level.compares:
+            self.auth.check_read(auth_info, compare.key, compare.range_end)
+        for op in level.success + level.failure:
+            if op.kind == txn_plan.PUT:
+                self._check_put(op.request, auth_info, leases)
+            elif op.kind in _KINDS:
+                self.check_request(_KINDS[op.kind], op.request, auth_info)
 
     # -- leases
 
@@ -97,7 +102,6 @@ class Permissions:
 
 
 _KINDS: Final = {
-    txn_plan.PUT: kinds.PUT,
     txn_plan.RANGE: kinds.RANGE,
     txn_plan.DELETE_RANGE: kinds.DELETE_RANGE,
 }

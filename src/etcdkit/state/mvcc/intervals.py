@@ -1,8 +1,8 @@
-"""A set of key intervals [start, end), kept as disjoint pieces in order, so that a lookup is one bisection."""
+"""A set of key intervals [start, end), kept as sorted starts and sorted ends, so that a lookup is two bisections."""
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right, insort
 
 
 class Intervals:
@@ -11,7 +11,7 @@ class Intervals:
     __slots__ = ("_starts", "_ends")
 
     def __init__(self) -> None:
-        # Invariant: both ascend, and _starts[i] < _ends[i] < _starts[i + 1].
+        # Invariant: both are sorted, each on its own.
         self._starts: list[bytes] = []
         self._ends: list[bytes] = []
 
@@ -20,23 +20,16 @@ class Intervals:
 
     def add(self, start: bytes, end: bytes) -> None:
         """Add [start, end); it is empty if it ends before it starts."""
-        if end <= start:
-            return
-        # Pieces that touch the new one are merged with it.
-        first = bisect_left(self._ends, start)
-        last = bisect_right(self._starts, end)
-        if first < last:
-            start = min(start, self._starts[first])
-            end = max(end, self._ends[last - 1])
-        self._starts[first:last] = [start]
-        self._ends[first:last] = [end]
+        if start < end:
+            insort(self._starts, start)
+            insort(self._ends, end)
 
     def update(self, other: Intervals) -> None:
         """Add all intervals of `other`."""
-        for start, end in zip(other._starts, other._ends, strict=True):
-            self.add(start, end)
+        if other._starts:
+            self._starts = sorted(self._starts + other._starts)
+            self._ends = sorted(self._ends + other._ends)
 
     def holds(self, key: bytes) -> bool:
-        """Return whether one of the intervals holds `key`."""
-        at = bisect_right(self._starts, key)
-        return at > 0 and key < self._ends[at - 1]
+        """Return whether one of the intervals holds `key`: more of them have begun there than have ended."""
+        return bisect_right(self._starts, key) > bisect_right(self._ends, key)

@@ -99,6 +99,7 @@ def txn_steps(view: ReadView, plan: TxnPlan, is_awaited: bool) -> Steps[Answer]:
             levels.append([_EMPTY_HEADER, _SUCCEEDED] if request else [_EMPTY_HEADER])
         elif kind == _END:
             nested = levels.pop()
+            view.spend(len(nested) // 16, 0)
             levels[-1] += [_open_field(TXN, size_of(nested)), *nested]
         elif kind == NOTHING:
             levels[-1].append(field_prefix(tags.TXN_RESPONSES, 0))
@@ -123,6 +124,9 @@ def _choose_steps(view: ReadView, root: TxnPlan) -> Steps[list[Op]]:
             chosen.append(op)
             continue
         plan: TxnPlan = op.request
+        view.spend(1 + plan.size // 16, 0)
+        if view.is_slice_full():
+            yield
         succeeded = True
         for compare in plan.compares:
             view.spend(1, 0)

@@ -2,21 +2,23 @@
 
 The generated code declares a nested transaction as bytes, because upb fails at about 50 levels, while Go accepts any
 number. Here nested transactions are parsed level by level, in place: deeper levels are skipped, so the cost grows with
-the bytes, not with bytes times depth.
+the bytes, not with bytes times depth. --max-txn-ops limits a level, but a valid request can have 400,000 levels: work
+on all of them runs in slices.
 
 Bytes that are not a transaction cause the error that a Go server returns for a request that it cannot unmarshal.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.base.errors import INTERNAL, EtcdError
+from etcdkit.base.errors import INTERNAL, EtcdError, TooManyOps
 from etcdkit.base.varint import decode_varint
 from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest
+from etcdkit.state.mvcc.answer import SLICE_KVS, Steps, run_steps
 
 # Kinds of operations: field numbers of RequestOp. 0: the client set none.
 NOTHING: Final = 0
@@ -24,6 +26,11 @@ RANGE: Final = 1
 PUT: Final = 2
 DELETE_RANGE: Final = 3
 TXN: Final = 4
+
+# For transactions that were accepted already, perhaps by a member with other limits.
+NO_LIMIT: Final = 1 << 40
+# Unknown or repeated fields that a client's nested level, or one of its operations, may have. No client sends any.
+EXTRA_FIELDS_MAX: Final = 8
 
 _KINDS: Final[dict[str, int]] = {
     "request_range": RANGE,
@@ -59,6 +66,11 @@ class TxnPlan:
                     if op.kind == TXN:
                         self.is_flat = False
 
+    @property
+    def size(self) -> int:
+        """The number of its compares and operations."""
+        return len(self.compares) + len(self.success) + len(self.failure)
+
 
 class Span:
     """The position of a nested transaction that is not parsed yet, in the bytes around it."""
@@ -76,39 +88,56 @@ def malformed() -> EtcdError:
     return EtcdError("grpc: error unmarshalling request: unexpected EOF", INTERNAL)
 
 
-def read_request(request: TxnRequest) -> TxnPlan:
-    """Parse a request; nested transactions stay spans."""
+def read_request(request: TxnRequest, ops_max: int = NO_LIMIT) -> TxnPlan:
+    """Parse a request; nested transactions stay spans. Raise TooManyOps before any operation becomes an object."""
+    compares, success, failure = request.compare, request.success, request.failure
+    if len(compares) > ops_max or len(success) > ops_max or len(failure) > ops_max:
+        raise TooManyOps
     # Slices, because each iteration over a repeated field ends with an IndexError, which is slow.
-    return TxnPlan(request.compare[:], _ops_of(request.success[:]), _ops_of(request.failure[:]))
+    return TxnPlan(compares[:], _ops_of(success[:]), _ops_of(failure[:]))
 
 
 def read_all(request: TxnRequest) -> TxnPlan:
     """Parse a request and all its nested transactions."""
     root = read_request(request)
-    pending = [root]
-    while pending:
-        plan = pending.pop()
-        for branch in (plan.success, plan.failure):
-            for op in branch:
-                if op.kind == TXN:
-                    op.request = read_nested(op.request)
-                    pending.append(op.request)
+    run_steps(walk_steps(root))
     return root
 
 
-def read_nested(span: Span) -> TxnPlan:
-    """Parse one nested level. Raise EtcdError(INTERNAL) if its bytes are not a transaction."""
+def walk_steps(root: TxnPlan, visit: Callable[[TxnPlan], None] | None = None) -> Steps[None]:
+    """Parse the levels that are still spans, and give each level to `visit`."""
+    pending = [Op(TXN, root)]
+    work = 0
+    while pending:
+        if work >= SLICE_KVS:
+            work = 0
+            yield
+        op = pending.pop()
+        if isinstance(op.request, Span):
+            op.request = read_nested(op.request)
+        plan: TxnPlan = op.request
+        if visit is not None:
+            visit(plan)
+        pending += [each for each in plan.success + plan.failure if each.kind == TXN]
+        work += 1 + plan.size
+
+
+def read_nested(span: Span, ops_max: int = NO_LIMIT) -> TxnPlan:
+    """Parse one nested level. Raise EtcdError(INTERNAL) if its bytes are not a transaction, or TooManyOps."""
+    extra = NO_LIMIT if ops_max == NO_LIMIT else EXTRA_FIELDS_MAX
     data = span.data
     compares: list[Compare] = []
     branches: dict[int, list[Op]] = {2: [], 3: []}
     try:
-        for number, start, stop in _fields(data, span.start, span.stop):
+        for number, start, stop in _fields(data, span.start, span.stop, 3 * ops_max + extra):
             if number == 1:
                 compares.append(Compare.FromString(data[start:stop]))
             elif number in branches:
-                branches[number].append(_read_op(data, start, stop))
+                branches[number].append(_read_op(data, start, stop, 1 + extra))
     except (DecodeError, ValueError) as error:
         raise malformed() from error
+    if max(len(compares), len(branches[2]), len(branches[3])) > ops_max:
+        raise TooManyOps
     return TxnPlan(compares, branches[2], branches[3])
 
 
@@ -128,9 +157,9 @@ def _ops_of(messages: list[RequestOp]) -> list[Op]:
     return ops
 
 
-def _read_op(data: bytes, start: int, stop: int) -> Op:
+def _read_op(data: bytes, start: int, stop: int, fields_max: int) -> Op:
     op = Op(NOTHING, None)
-    for number, inner_start, inner_stop in _fields(data, start, stop):
+    for number, inner_start, inner_stop in _fields(data, start, stop, fields_max):
         if number == TXN:
             op = Op(TXN, Span(data, inner_start, inner_stop))
         elif number == PUT:
@@ -142,9 +171,12 @@ def _read_op(data: bytes, start: int, stop: int) -> Op:
     return op
 
 
-def _fields(data: bytes, position: int, stop: int) -> Iterator[tuple[int, int, int]]:
+def _fields(data: bytes, position: int, stop: int, fields_max: int) -> Iterator[tuple[int, int, int]]:
     """Yield (number, start, stop) of the length-delimited fields; skip others. Raise ValueError on bad bytes."""
     while position < stop:
+        fields_max -= 1
+        if fields_max < 0:
+            raise TooManyOps
         tag, position = decode_varint(data, position)
         number, wire = tag >> 3, tag & 7
         if not number:

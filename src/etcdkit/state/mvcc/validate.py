@@ -20,10 +20,10 @@ from etcdkit.base.errors import (
     InvalidSortOption,
     KeyNotFound,
     LeaseProvided,
-    TooManyOps,
     ValueProvided,
 )
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
+from etcdkit.state.mvcc.answer import SLICE_KVS, Steps, run_steps
 from etcdkit.state.mvcc.intervals import Intervals
 from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, PUT, RANGE, TXN, Op, TxnPlan, read_nested, read_request
 
@@ -61,41 +61,53 @@ def check_delete_request(request: DeleteRangeRequest) -> None:
 
 def check_txn_request(request: TxnRequest, max_ops: int, checks_order: bool = False) -> TxnPlan:
     """Refuse a transaction that is too large, has an invalid operation, or puts a key twice. Return it parsed."""
-    plan = read_request(request)
-    _check_operations(plan, max_ops, checks_order)
-    _check_duplicates(plan.success)
-    _check_duplicates(plan.failure)
+    plan = begin_txn_check(request, max_ops, checks_order)
+    if not plan.is_flat:
+        run_steps(check_nested_steps(plan, max_ops, checks_order))
     return plan
 
 
-def _check_operations(root: TxnPlan, max_ops: int, checks_order: bool) -> None:
-    """Check all levels, depth first as etcd does. Without recursion, because the client decides the depth."""
-    if root.is_flat:
-        for op in _enter(root, max_ops)[0]:
+def begin_txn_check(request: TxnRequest, max_ops: int, checks_order: bool) -> TxnPlan:
+    """Do the same if the transaction is flat. Otherwise parse its first level: `check_nested_steps` must follow."""
+    plan = read_request(request, max_ops)
+    if plan.is_flat:
+        for op in _enter(plan, max_ops)[0]:
             _check_operation(op, checks_order)
-        return
+        for ops in (plan.success, plan.failure):
+            if len(ops) > 1:
+                _Branch(ops).finish()
+    return plan
+
+
+def check_nested_steps(root: TxnPlan, max_ops: int, checks_order: bool) -> Steps[None]:
+    """Check all levels, depth first as etcd does. Without recursion, because the client decides the depth."""
     stack: list[tuple[Iterator[Op], int]] = [_enter(root, max_ops)]
+    work = 0
     while stack:
+        if work >= SLICE_KVS:
+            work = 0
+            yield
         ops, budget = stack[-1]
         for op in ops:
             if op.kind == TXN:
-                op.request = read_nested(op.request)
-                stack.append(_enter(op.request, budget))
+                plan = read_nested(op.request, budget)
+                op.request = plan
+                stack.append(_enter(plan, budget))
+                work += 1 + plan.size
                 break
             _check_operation(op, checks_order)
         else:
             stack.pop()
+    yield from _duplicate_steps(root.success)
+    yield from _duplicate_steps(root.failure)
 
 
 def _enter(plan: TxnPlan, budget: int) -> tuple[Iterator[Op], int]:
-    """Check a level's size and compares; return its operations, and how many a nested level may have."""
-    ops = max(len(plan.compares), len(plan.success), len(plan.failure))
-    if ops > budget:
-        raise TooManyOps
+    """Check a level's compares; return its operations, and how many a nested level may have."""
     for compare in plan.compares:
         if not compare.key:
             raise EmptyKey
-    return chain(plan.success, plan.failure), budget - ops
+    return chain(plan.success, plan.failure), budget - max(len(plan.compares), len(plan.success), len(plan.failure))
 
 
 def _check_operation(op: Op, checks_order: bool) -> None:
@@ -156,21 +168,25 @@ class _Branch:
                     raise DuplicateKey
 
 
-def _check_duplicates(ops: list[Op]) -> None:
+def _duplicate_steps(ops: list[Op]) -> Steps[None]:
     """Collect the keys of all branches bottom up, without recursion; raise DuplicateKey at the first conflict."""
-    if len(ops) <= 1 and (not ops or ops[0].kind != TXN):
-        return
     stack = [_Branch(ops)]
     finished: list[_Branch] = []  # Nested branches. Their parents, below them on the stack, take them.
+    work = 0
     while stack:
+        if work >= SLICE_KVS:
+            work = 0
+            yield
         branch = stack.pop()
         if branch.waits:
             otherwise, then = finished.pop(), finished.pop()
             branch.absorb(then, otherwise)
+            work += len(branch.deletes) // 16  # they were sorted again
         plan = next(branch.nested, None)
         branch.waits = plan is not None
         if plan is None:
             branch.finish()
             finished.append(branch)
+            work += 1 + len(branch.ops) + len(branch.puts) + len(branch.deletes)
         else:
             stack += [branch, _Branch(plan.failure), _Branch(plan.success)]

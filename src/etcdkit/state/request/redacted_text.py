@@ -73,10 +73,12 @@ def describe_txn(txn: TxnPlan | TxnRequest) -> str:
 def _describe_plan(plan: TxnPlan, level: int) -> str:
     if level == TXN_LEVELS_MAX:
         return "..."
-    compares = _join(" ", map(compact_text, plan.compares))
-    success = _join(" ", (_describe_op(op, level) for op in plan.success))
-    failure = _join(" ", (_describe_op(op, level) for op in plan.failure))
-    return f"compare:<{compares}> success:<{success}> failure:<{failure}>"
+    lists: dict[str, Iterable[str]] = {
+        "compare": map(compact_text, plan.compares),
+        "success": (_describe_op(op, level) for op in plan.success),
+        "failure": (_describe_op(op, level) for op in plan.failure),
+    }
+    return _join(" ", (f"{name}:<{_join(' ', parts)}>" for name, parts in lists.items()))
 
 
 def _describe_op(op: Op, level: int) -> str:

@@ -1,4 +1,4 @@
-"""Disjoint intervals against the list that they were made from."""
+"""Intervals against the list that they were made from."""
 
 from __future__ import annotations
 
@@ -22,11 +22,3 @@ def test_holds_what_one_of_them_holds(pairs: list[tuple[bytes, bytes]], asked: l
 
     for key in asked:
         assert intervals.holds(key) == any(start <= key < end for start, end in pairs)
-
-
-def test_touching_intervals_become_one() -> None:
-    intervals = Intervals()
-    for start, end in ((b"a", b"b"), (b"c", b"d"), (b"b", b"c")):
-        intervals.add(start, end)
-
-    assert len(intervals) == 1

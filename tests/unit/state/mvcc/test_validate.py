@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
+import tracemalloc
+
 import pytest
 
 from etcdkit.base.errors import (
@@ -14,10 +17,13 @@ from etcdkit.base.errors import (
     TooManyOps,
     ValueProvided,
 )
+from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
 from etcdkit.state.mvcc.validate import (
+    begin_txn_check,
     check_delete_request,
+    check_nested_steps,
     check_put_request,
     check_range_request,
     check_txn_request,
@@ -164,3 +170,42 @@ def test_only_ranges_that_are_not_nested_stay_out_of_the_log() -> None:
     assert not is_txn_readonly(check_txn_request(txn(txn()), 128))
     assert is_txn_serializable(check_txn_request(txn(stale, otherwise=(stale,)), 128))
     assert not is_txn_serializable(check_txn_request(txn(stale, otherwise=(read,)), 128))
+
+
+def field(number, data):
+    return bytes([number << 3 | 2]) + encode_varint(len(data)) + data
+
+
+def tree(widths, make_leaf):
+    """A transaction with so many operations on each level."""
+    return txn(*[tree(widths[1:], make_leaf) if widths[1:] else make_leaf() for _ in range(widths[0])])
+
+
+@pytest.mark.parametrize("number", [1, 2, 3])
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_operations_are_counted_before_they_become_objects(number, is_nested):
+    many = field(number, b"") * 20_000
+    request = TxnRequest.FromString(field(2, field(4, many)) if is_nested else many)
+
+    tracemalloc.start()
+    try:
+        with pytest.raises(TooManyOps):
+            check_txn_request(request, 128)
+        assert tracemalloc.get_traced_memory()[1] < 500_000
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.parametrize("level", [b"\x28\x00" * 1000, field(2, field(2, field(1, b"key")) * 1000)])
+def test_unknown_and_repeated_fields_of_a_nested_level_count_too(level):
+    with pytest.raises(TooManyOps):
+        check_txn_request(TxnRequest(success=[RequestOp(request_txn=level)]), 128)
+
+
+def test_a_wide_tree_is_checked_in_slices_and_as_a_whole():
+    keys = (b"%d" % number for number in itertools.count())
+    wide = tree([20, 20, 20], lambda: put(next(keys)))
+
+    assert len(list(check_nested_steps(begin_txn_check(wide, 128, False), 128, False))) >= 16
+    with pytest.raises(DuplicateKey):
+        check_txn_request(txn(wide, delete(b"7999")), 128)
