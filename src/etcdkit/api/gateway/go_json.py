@@ -13,8 +13,10 @@ import json
 import re
 from typing import Any, Final
 
+from etcdkit.state.v2store.codec import encode_string
+
 # Far more than people write by hand; scanning takes ten times as long as parsing.
-SCANNED_CHARACTERS_MAX: Final = 256 * 1024
+SCANNED_CHARACTERS_MAX: Final = 64 * 1024
 WHITE: Final = " \t\r\n"
 
 _EARLY_END: Final = "unexpected EOF"
@@ -23,8 +25,6 @@ _GOES_ON: Final = (".", "e", "E")
 _WHITE_RUN = re.compile(r"[ \t\r\n]*")
 _STRING_RUN = re.compile(r'[^"\\\x00-\x1f]*')
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
-_ESCAPED = re.compile('["\\\\\x00-\x1f<>&\u2028\u2029\ud800-\udfff]')
-_SHORT_ESCAPES: Final = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 
 
 class Number(str):
@@ -82,23 +82,21 @@ def kind_name(value: object) -> str:
 
 def write_text(text: str) -> str:
     """Return a string as Go's encoding/json writes it, with HTML characters escaped."""
-    if _ESCAPED.search(text):
-        text = _ESCAPED.sub(_escape, text)
-    return f'"{text}"'
-
-
-def _escape(match: re.Match[str]) -> str:
-    character = match.group()
-    if "\ud800" <= character <= "\udfff":
-        return "\\ufffd"
-    return _SHORT_ESCAPES.get(character) or f"\\u{ord(character):04x}"
+    return encode_string(text)
 
 
 def _refuse_constant(name: str) -> Any:
     raise ValueError(name)
 
 
-_DECODER: Final = json.JSONDecoder(parse_int=Number, parse_float=Number, parse_constant=_refuse_constant)
+class _SharedNumbers(dict[str, Number]):
+    """Short numbers, each made once: a request may have two million of them."""
+
+    __missing__ = Number
+
+
+_SHORT: Final = _SharedNumbers({text: Number(text) for text in ("-0", *map(str, range(-99, 1000)))})
+_DECODER: Final = json.JSONDecoder(parse_int=_SHORT.__getitem__, parse_float=Number, parse_constant=_refuse_constant)
 
 
 def _skip_white(text: str, at: int) -> int:
@@ -109,16 +107,21 @@ def _skip_white(text: str, at: int) -> int:
 
 def _explain(text: str, start: int, error: ValueError) -> JsonError:
     """Return the error that Go would report first."""
-    at = getattr(error, "pos", start)
-    if at - start > SCANNED_CHARACTERS_MAX:
-        if at >= len(text) - 1 or "Unterminated" in str(error):
-            return Incomplete(_EARLY_END)
-        return _unexpected(text, at, _BEGINNING)
-    try:
-        _Scanner(text).scan(start)
-    except JsonError as found:
-        return found
-    return JsonError(_EARLY_END)
+    at = getattr(error, "pos", None)
+    if at is None:
+        at = text.find(str(error), start)  # see _refuse_constant
+    stop = start + SCANNED_CHARACTERS_MAX
+    if at <= stop:
+        try:
+            _Scanner(text[:stop]).scan(start)
+            return JsonError(_EARLY_END)
+        except JsonError as found:
+            if len(text) <= stop or not isinstance(found, Incomplete):
+                return found
+    is_cut_literal = any(literal.startswith(text[at:]) for literal in ("true", "false", "null"))
+    if at >= len(text) - 1 or is_cut_literal or "Unterminated" in str(error):
+        return Incomplete(_EARLY_END)
+    return _unexpected(text, at, _BEGINNING)
 
 
 def _unexpected(text: str, at: int, where: str) -> JsonError:

@@ -37,6 +37,8 @@ from etcdkit.transport.http1.plain import HttpRequest
 
 AUTH_PATH: Final = "/v2/auth"
 _METHODS: Final = ("GET", "PUT", "DELETE")
+# Roles or permissions in one request: they are read, stored and written back in one turn.
+ITEMS_MAX: Final = 100_000
 
 T = TypeVar("T")
 
@@ -159,6 +161,8 @@ class AuthHandler:
 
 def _read_body(request: HttpRequest, read: Callable[[str], T]) -> T:
     """Return the parsed body. Raise Refusal."""
+    if request.body.count(b",") > ITEMS_MAX:
+        raise Refusal(message_response(400, f"More than {ITEMS_MAX} items in request body."))
     try:
         return read(request.body.decode("utf-8", "replace"))
     except ValueError:

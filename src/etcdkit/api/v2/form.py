@@ -10,12 +10,13 @@ from __future__ import annotations
 
 import re
 from typing import Final
-from urllib.parse import unquote_to_bytes
 
 from etcdkit.base.go_text import quote
 
 FORM_METHODS: Final = ("POST", "PUT", "PATCH")
 FORM_TYPE: Final = "application/x-www-form-urlencoded"
+# Go's limit for a query or a form.
+PARAMETERS_MAX: Final = 10_000
 
 _BAD_ESCAPE: Final = re.compile(rb"%(?![0-9a-fA-F]{2})")
 _TOKEN: Final = r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+"
@@ -47,7 +48,10 @@ def parse_form(method: str, query: bytes, content_type: str, body: bytes) -> For
 def _parse_query(text: bytes, form: Form) -> None:
     """Add the parameters that `form` does not have yet. One invalid part makes the whole text invalid."""
     error = ""
-    for part in text.split(b"&"):
+    parts = text.split(b"&", PARAMETERS_MAX)
+    if len(parts) > PARAMETERS_MAX:
+        raise FormError("number of URL query parameters exceeded limit")
+    for part in parts:
         if _SEMICOLON in part:
             error = "invalid semicolon separator in query"
         elif part:
@@ -65,7 +69,8 @@ def _unescape(text: bytes) -> str:
     if _PLUS in text:
         text = text.replace(b"+", b" ")
     if _PERCENT in text:
-        text = unquote_to_bytes(text)
+        # All escapes are valid here. urllib's unquote takes a second for the million that a body may have.
+        text = text.replace(b"\\", b"\\\\").replace(b"%", b"\\x").decode("unicode_escape").encode("latin-1")
     return text.decode("utf-8", "surrogateescape")
 
 

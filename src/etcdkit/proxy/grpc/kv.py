@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
 from etcdkit.base.errors import INTERNAL, EtcdError
-from etcdkit.client.rpc.request import is_read_only
+from etcdkit.base.tasks import run_in_turns
+from etcdkit.client.rpc.request import ZERO_BYTE, is_read_only
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.members import token_of
@@ -17,6 +17,9 @@ from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.grpc.call import Call
 
 MessageT = TypeVar("MessageT", bound=Message)
+
+# A transaction with more operations empties the cache. Members take 128 in each branch by default.
+INSPECTED_OPS_MAX: Final = 256
 
 
 def parse(kind: type[MessageT], message: bytes) -> MessageT:
@@ -71,10 +74,10 @@ class KvProxy:
 
     async def txn(self, call: Call) -> bytes:
         request = parse(rpc.TxnRequest, call.message)
-        changed = list(_changed_ranges(request))
+        changed = _changed_ranges(request)
         try:
-            self._namespace.add_to_txn(request)
-            return await self._ask(call, request, rpc.TxnResponse, is_repeatable=is_read_only(request))
+            await run_in_turns(self._namespace.add_to_txn_steps(request))
+            return await self._ask(call, request, rpc.TxnResponse, is_repeatable=not changed and is_read_only(request))
         finally:
             for key, end in changed:
                 self._cache.invalidate(key, end)
@@ -102,13 +105,21 @@ class KvProxy:
         return answer.SerializeToString()
 
 
-def _changed_ranges(request: rpc.TxnRequest) -> Iterable[tuple[bytes, bytes]]:
-    """Yield the keys and ranges that either branch would change."""
-    for operation in (*request.success, *request.failure):
-        kind = operation.WhichOneof("request")
-        if kind == "request_put":
-            yield operation.request_put.key, b""
-        elif kind == "request_delete_range":
-            yield operation.request_delete_range.key, operation.request_delete_range.range_end
-        elif kind == "request_txn":
-            yield from _changed_ranges(parse(rpc.TxnRequest, operation.request_txn))
+def _changed_ranges(request: rpc.TxnRequest) -> list[tuple[bytes, bytes]]:
+    """Return the keys and ranges that either branch would change; all keys if there are many operations."""
+    changed: list[tuple[bytes, bytes]] = []
+    pending, count = [request], 0
+    while pending:
+        level = pending.pop()
+        count += len(level.success) + len(level.failure)
+        if count > INSPECTED_OPS_MAX:
+            return [(b"", ZERO_BYTE)]
+        for operation in (*level.success, *level.failure):
+            kind = operation.WhichOneof("request")
+            if kind == "request_put":
+                changed.append((operation.request_put.key, b""))
+            elif kind == "request_delete_range":
+                changed.append((operation.request_delete_range.key, operation.request_delete_range.range_end))
+            elif kind == "request_txn":
+                pending.append(parse(rpc.TxnRequest, operation.request_txn))
+    return changed

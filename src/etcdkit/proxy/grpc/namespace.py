@@ -9,14 +9,20 @@ Upstream: client/v3/namespace.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import chain
 from typing import Final
 
+from etcdkit.base.errors import TooManyOps
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.state.mvcc.answer import Steps
 
 Ranged = rpc.RangeRequest | rpc.DeleteRangeRequest | rpc.WatchCreateRequest | rpc.Compare
 KvResponse = rpc.RangeResponse | rpc.PutResponse | rpc.DeleteRangeResponse | rpc.TxnResponse
+
+# Each level of a transaction holds a copy of all levels below it.
+NESTED_BYTES_MAX: Final = 64 << 20
 
 
 class Namespace:
@@ -41,12 +47,14 @@ class Namespace:
         if self.prefix and message.key:
             message.key = self.prefix + message.key
 
-    def add_to_txn(self, message: rpc.TxnRequest) -> None:
+    def add_to_txn_steps(self, message: rpc.TxnRequest, held_bytes: int = 0) -> Steps[None]:
         if not self.prefix:
             return
         for compare in message.compare:
+            yield
             self.add_to_range(compare)
-        for operation in (*message.success, *message.failure):
+        for operation in chain(message.success, message.failure):
+            yield
             kind = operation.WhichOneof("request")
             if kind == "request_range":
                 self.add_to_range(operation.request_range)
@@ -55,8 +63,11 @@ class Namespace:
             elif kind == "request_delete_range":
                 self.add_to_range(operation.request_delete_range)
             elif kind == "request_txn":
+                size = held_bytes + len(operation.request_txn)
+                if size > NESTED_BYTES_MAX:
+                    raise TooManyOps
                 nested = rpc.TxnRequest.FromString(operation.request_txn)
-                self.add_to_txn(nested)
+                yield from self.add_to_txn_steps(nested, size)
                 operation.request_txn = nested.SerializeToString()
 
     def _add_to_interval(self, message: Ranged) -> None:

@@ -22,6 +22,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import TOKEN, MemberChannels
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
+from etcdkit.state.watch.watchable_store import FILTERS
 from etcdkit.transport.grpc.channel import ClientStream
 
 # The tag of WatchResponse.watch_id.
@@ -51,7 +52,7 @@ class Terms:
             key=request.key,
             range_end=request.range_end,
             prev_kv=request.prev_kv,
-            filters=request.filters,
+            filters=sorted(FILTERS.intersection(request.filters)),
             progress_notify=True,
         )
         self.name = token, self.request.SerializeToString(deterministic=True)

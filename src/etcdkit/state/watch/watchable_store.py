@@ -49,6 +49,8 @@ ID_IS_TAKEN: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 REVISION_IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
 # The cursor of a watcher that starts at a compacted revision: below all history, also what is held for other watchers.
 COMPACTED_CURSOR: Final = -2
+# Other filters are ignored.
+FILTERS: Final = frozenset((rpc_pb2.WatchCreateRequest.NOPUT, rpc_pb2.WatchCreateRequest.NODELETE))
 
 
 class WatchableStore:
@@ -425,7 +427,7 @@ def _bits(request: rpc_pb2.WatchCreateRequest) -> int:
     bits = PREV_KV if request.prev_kv else 0
     if request.fragment:
         bits |= FRAGMENTED
-    for kind in request.filters:
+    for kind in FILTERS.intersection(request.filters):  # a request may have two million
         if kind == rpc_pb2.WatchCreateRequest.NOPUT:
             bits |= NO_PUT
         elif kind == rpc_pb2.WatchCreateRequest.NODELETE:

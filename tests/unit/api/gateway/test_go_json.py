@@ -90,3 +90,12 @@ def test_kinds_are_called_as_go_calls_them() -> None:
     values: list[object] = [Number("5"), "x", True, [], {}]
 
     assert [kind_name(value) for value in values] == ["number 5", "string", "bool", "array", "object"]
+
+
+def test_errors_far_behind_the_start_are_told_from_a_text_that_is_cut():
+    start = "[" + "1," * SCANNED_CHARACTERS_MAX
+    with pytest.raises(JsonError, match="invalid character 'N'"):
+        parse_first(start + "NaN]")
+    for text in (start + "fal", '"' + "\\n" * SCANNED_CHARACTERS_MAX):
+        with pytest.raises(Incomplete):
+            parse_first(text)

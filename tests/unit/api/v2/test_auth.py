@@ -34,3 +34,11 @@ def test_only_root_changes_users_while_they_count(tmp_path: Path) -> None:
             assert (await v2.ask("DELETE", "/v2/auth/enable")).status == 401
 
     run(scenario())
+
+
+def test_the_items_of_a_body_are_counted_first(tmp_path):
+    async def scenario():
+        async with open_v2(tmp_path, bcrypt_cost=4) as v2:
+            assert await put(v2, "users/u", {"user": "u", "password": "p", "roles": [""] * 100_001}) == 400
+
+    run(scenario())

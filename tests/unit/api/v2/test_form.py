@@ -37,3 +37,13 @@ def test_what_cannot_be_read_is_refused_in_go_s_words(query: bytes, content_type
         parse_form("PUT", query, content_type, b"")
 
     assert str(found.value) == text
+
+
+def test_parameters_are_counted_first_as_in_go():
+    assert parse_form("PUT", b"", FORM_TYPE, b"a&" * 9999) == {"a": ""}
+    with pytest.raises(FormError, match="number of URL query parameters exceeded limit"):
+        parse_form("PUT", b"", FORM_TYPE, b"%zz&" * 10_000)
+
+
+def test_backslashes_and_raw_bytes_beside_escapes_stay_as_they_are():
+    assert parse_form("GET", "a=\\n\\%41%5Cx41%2541é\\".encode(), "", b"") == {"a": "\\n\\A\\x41%41é\\"}

@@ -62,6 +62,7 @@ def test_only_a_serializable_read_is_answered_from_the_cache() -> None:
         (KV_DELETE_RANGE.path, build.delete_request(b"", from_key=True)),
         (KV_TXN.path, build.txn_request([], [], [build.txn_request([], [build.put_request(b"a")])])),
         (KV_TXN.path, build.txn_request([], [build.delete_request(b"a")])),
+        (KV_TXN.path, rpc.TxnRequest(success=[{}] * 300)),  # too many to look at
         (KV_COMPACT.path, rpc.CompactionRequest(revision=1)),
     ],
 )

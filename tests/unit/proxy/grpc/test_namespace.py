@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcdkit.base.errors import TooManyOps
 from etcdkit.client.rpc import request as build
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
@@ -42,7 +43,7 @@ def test_transactions_at_every_depth() -> None:
         [build.range_request(b"a"), inner],
         [build.delete_request(b"b", range_end=b"c")],
     )
-    SPACE.add_to_txn(request)
+    list(SPACE.add_to_txn_steps(request))
 
     assert request.compare[0].key == b"p/a"
     assert request.success[0].request_range.key == b"p/a"
@@ -76,3 +77,12 @@ def test_events_and_leases() -> None:
 
     assert (event.kv.key, list(lease.keys)) == (b"a", [b"a"])
     assert not event.HasField("prev_kv")
+
+
+def test_a_deep_transaction_is_refused_before_its_copies_fill_the_memory():
+    request = build.txn_request([], [build.put_request(b"a", bytes(2_000_000))])
+    for _ in range(40):
+        request = build.txn_request([], [request])
+
+    with pytest.raises(TooManyOps):
+        list(SPACE.add_to_txn_steps(request))
