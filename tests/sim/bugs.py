@@ -6,10 +6,12 @@ wrong function in the place of a right one for as long as the context lasts.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from etcdkit.pb.raft_values import Entry, HardState, Message
-from etcdkit.raft import reads
+from etcdkit.raft import reads, step
+from etcdkit.raft.constants import FOLLOWER, MSG_APP, MSG_HEARTBEAT, MSG_READ_INDEX_RESP
 from etcdkit.raft.log import RaftLog
 from etcdkit.raft.quorum import VOTE_WON
 from etcdkit.raft.raft import Raft
@@ -34,6 +36,8 @@ from tests.sim.planting import (
     alone,
     churning,
     divided,
+    divided_five,
+    divided_growing,
     dueling,
     hanging,
     reading,
@@ -64,6 +68,31 @@ def commit_any_term(self: RaftLog, *, index: int, term: int) -> bool:
 
 def confirm_at_once(raft: Raft, message: Message) -> None:
     reads._answer(raft, message, raft.log.committed)
+
+
+def confirm_with(is_enough: Callable[[Raft, int], bool]) -> Patch:
+    """The leader answers at once if `is_enough` holds for the member that asks."""
+
+    def confirm(raft: Raft, message: Message) -> None:
+        (confirm_at_once if is_enough(raft, message.from_) else right_confirm_read)(raft, message)
+
+    return Patch(reads, "_confirm", confirm)
+
+
+right_confirm_read = reads._confirm
+
+
+def ignore_older_term(raft: Raft, message: Message) -> bool:
+    """A follower takes an old leader's heartbeats and responses, so it asks that leader and believes it."""
+    if message.term < raft.term and raft.role == FOLLOWER:
+        if message.type in (MSG_HEARTBEAT, MSG_READ_INDEX_RESP):
+            return True
+        if message.type == MSG_APP:
+            return False
+    return right_settle_term(raft, message)
+
+
+right_settle_term = step._settle_term
 
 
 def append_unchecked(self: RaftLog, *, index: int, term: int, entries: list[Entry], committed: int) -> int | None:
@@ -230,6 +259,16 @@ BUGS: dict[str, Bug] = {
     ),
     "a read is answered without confirmation": Bug(
         patch=Patch(reads, "_confirm", confirm_at_once), world=divided, first=20
+    ),
+    "a learner that asks confirms its read": Bug(
+        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners), world=divided_growing
+    ),
+    "a voter that asks confirms its read without a quorum": Bug(
+        patch=confirm_with(lambda raft, member: member != raft.id and member in raft.tracker.membership.incoming),
+        world=divided_five,
+    ),
+    "a follower ignores the term of an old leader": Bug(
+        patch=Patch(step, "_settle_term", ignore_older_term), world=divided
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(

@@ -9,7 +9,17 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from etcdkit.sim.faults import Faults
-from etcdkit.sim.settings import CAMPAIGN, CRASH, HANGING_DISK, PARTITION, STOP, TORN_WRITE, Settings, choose_settings
+from etcdkit.sim.settings import (
+    CAMPAIGN,
+    CRASH,
+    HANGING_DISK,
+    MEMBERS,
+    PARTITION,
+    STOP,
+    TORN_WRITE,
+    Settings,
+    choose_settings,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +175,16 @@ def divided(seed: int) -> Settings:
         read_share=0.5,
         check_quorum=False,
     )
+
+
+def divided_five(seed: int) -> Settings:
+    """An old leader may keep one follower, while the three others elect a new one."""
+    return replace(divided(seed), members=5, trouble_seconds=2.0, loss=0.0)
+
+
+def divided_growing(seed: int) -> Settings:
+    """An old leader may keep a learner."""
+    return replace(divided_five(seed), members=3, troubles=(PARTITION, MEMBERS), trouble_seconds=1.0)
 
 
 @dataclass(frozen=True, slots=True)

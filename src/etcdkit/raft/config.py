@@ -82,6 +82,9 @@ class RaftConfig:
     check_quorum: bool = True
     pre_vote: bool = True
     read_only: int = SAFE
+    # True: a read is confirmed by as few members as make a quorum (see `reads`). The caller then calls `ask_all_again`
+    # if a read of the leader is late.
+    reads_ask_few: bool = False
     disable_proposal_forwarding: bool = False
     # Accept conf changes into the log even if the present configuration seems to forbid them.
     disable_conf_change_validation: bool = False

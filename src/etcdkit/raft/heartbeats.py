@@ -12,16 +12,14 @@ from etcdkit.raft.raft import Raft
 
 def bcast_heartbeat(raft: Raft) -> None:
     """Send a heartbeat to all members, with the context of the newest waiting read."""
-    bcast_heartbeat_with(raft, raft.read_only.newest_context())
-
-
-def bcast_heartbeat_with(raft: Raft, context: bytes) -> None:
+    context = raft.read_only.newest_context()
+    raft.read_only.fastest = set()  # the next read finds them anew
     for member in raft.tracker.member_ids:
         if member != raft.id:
-            _send_heartbeat(raft, member, context)
+            send_heartbeat(raft, member, context)
 
 
-def _send_heartbeat(raft: Raft, to: int, context: bytes) -> None:
+def send_heartbeat(raft: Raft, to: int, context: bytes) -> None:
     progress = raft.tracker.progress[to]
     # Not beyond `match`: the member's entries after it may differ from ours.
     commit = min(progress.match, raft.log.committed)

@@ -43,6 +43,7 @@ from etcdkit.raft.constants import (
 from etcdkit.raft.errors import StepLocalMessage, StepPeerNotFound
 from etcdkit.raft.proposals import propose_as_leader
 from etcdkit.raft.raft import Raft
+from etcdkit.raft.reads import ask_all_again
 from etcdkit.raft.ready import Ready, SoftState, make_append, make_append_resp, make_apply, make_apply_resp
 from etcdkit.raft.reconfiguration import apply_conf_change
 from etcdkit.raft.startup import bootstrap, start
@@ -139,6 +140,10 @@ class RawNode:
     def read_index(self, context: bytes) -> None:
         """Request the index that a linearizable read must see. It comes as a ReadState with `context`, or never."""
         step(self._raft, Message(MSG_READ_INDEX, entries=[Entry(data=context)]))
+
+    def ask_all_again(self) -> None:
+        """As leader: ask all members to confirm the reads that wait. See `RaftConfig.reads_ask_few`."""
+        ask_all_again(self._raft)
 
     def transfer_leader(self, transferee: int) -> None:
         step(self._raft, Message(MSG_TRANSFER_LEADER, from_=transferee))

@@ -1,12 +1,11 @@
 """Queue of reads that wait until a quorum confirms that this node still leads.
 
     queue:  [ctx1 ctx2 ctx3]      a heartbeat carries the newest context;
-                                  if a quorum answers it, that read and all earlier ones are confirmed
+                                  a member that answers it confirms that read and all earlier ones
 
 Rules
   * A context is in the queue at most once; a second request with the same context changes nothing.
   * `index` is the commit index at the time of the request: a linearizable read must see at least that.
-  * Reads are confirmed in the order of their requests.
 
 Upstream: raft/read_only.go. Thesis 6.4.
 """
@@ -33,45 +32,51 @@ class ReadState:
 class PendingRead:
     """One read that waits for a quorum."""
 
-    __slots__ = ("request", "index", "acked")
+    __slots__ = ("request", "context", "index", "witnesses", "is_race")
 
-    def __init__(self, request: Message, index: int) -> None:
+    def __init__(self, request: Message, context: bytes, index: int, witnesses: set[int], is_race: bool) -> None:
         self.request = request
+        self.context = context  # of its heartbeats
         self.index = index
-        self.acked: set[int] = set()
+        self.witnesses = witnesses  # see raft.reads
+        self.is_race = is_race  # all members were asked, to find the fastest
 
 
 class ReadOnly:
     """See the top of the file. The dict keeps the order of the requests."""
 
-    __slots__ = ("_pending",)
+    __slots__ = ("_pending", "_count", "fastest")
 
     def __init__(self) -> None:
         self._pending: dict[bytes, PendingRead] = {}
+        self._count = 0
+        self.fastest: set[int] = set()  # the quorum that has won the last race; empty if another race is due
 
-    def add(self, request: Message, index: int) -> None:
-        context = request.entries[0].data
-        if context not in self._pending:
-            self._pending[context] = PendingRead(request, index)
+    @property
+    def is_empty(self) -> bool:
+        return not self._pending
 
-    def acknowledge(self, member: int, context: bytes) -> set[int]:
-        """Record that `member` answered a heartbeat with `context`; return all that did. Empty if no read has it."""
-        pending = self._pending.get(context)
-        if pending is None:
-            return set()
-        pending.acked.add(member)
-        return pending.acked
+    def new_context(self) -> bytes:
+        """Return a context that no heartbeat of this term has had."""
+        self._count += 1
+        return b"%d" % self._count
 
-    def take_confirmed(self, context: bytes) -> list[PendingRead]:
-        """Remove and return the read of `context` and all earlier ones."""
-        if context not in self._pending:
-            return []
-        confirmed = []
-        for waiting in list(self._pending):
-            confirmed.append(self._pending.pop(waiting))
-            if waiting == context:
-                break
-        return confirmed
+    def add(self, read: PendingRead) -> None:
+        self._pending.setdefault(read.context, read)
+
+    def acknowledge(self, member: int, context: bytes) -> list[PendingRead]:
+        """Record that `member` answered a heartbeat with `context`; return the reads that it is a witness for."""
+        reads: list[PendingRead] = []
+        if context in self._pending:
+            for waiting, read in self._pending.items():
+                read.witnesses.add(member)
+                reads.append(read)
+                if waiting == context:
+                    break
+        return reads
+
+    def remove(self, read: PendingRead) -> None:
+        del self._pending[read.context]
 
     def newest_context(self) -> bytes:
         """Return the context that confirms the most reads, or b"" if there are none."""

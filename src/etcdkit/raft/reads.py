@@ -9,17 +9,38 @@ Rules
     committed only with the new term's first entry.
   * The leader's own reads are answered by a ReadState, those of other nodes by MsgReadIndexResp.
 
-Upstream: raft/read_only.go, stepLeader's MsgReadIndex.
+Why a quorum is enough: if a later leader has committed a write before the read began, a quorum had a later term by
+then. So it is enough to know a quorum of witnesses: members whose term was at most ours after the read began. The
+leader is one, and so is each member that answers a heartbeat which was sent after the request arrived.
+
+With `reads_ask_few`, the member that asks is a witness, too. It sends its request to the leader of its own term, and
+terms never fall, so a leader that gets the request has at least that term. The member also drops a response of a term
+below its own, as Go's raft 3.5 to 3.7 does. In a cluster of three, the leader then answers at once. No clock is used.
+
+    a learner              is in no quorum, so it counts for nothing
+    joint configuration    the witnesses must be a majority of both halves
+    a removed member       counts only while our configuration has it, as its answer to a heartbeat would
+    leader transfer        the new leader needs the vote of a witness, and that raises the witness's term
+    a restart              cannot lower a term that a vote has relied on: it was on disk first
+    a forwarded request    goes on to the leader of the same or a later term, and keeps its first sender
+    a delayed message      says no less: the request left after the read began, and the index is from later still
+
+The member that asks is a witness only for its own read: its request may have left before another read began.
+
+The leader's own read then goes only to the members that were the fastest the last time all were asked. All are asked
+again after each tick, and by `ask_all_again` if one is late. This changes who confirms a read, not how many must.
+
+Upstream: raft/read_only.go, stepLeader's MsgReadIndex. It always asks all members.
 """
 
 from __future__ import annotations
 
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.config import LEASE_BASED
-from etcdkit.raft.constants import MSG_READ_INDEX_RESP, NO_MEMBER
-from etcdkit.raft.heartbeats import bcast_heartbeat_with
+from etcdkit.raft.constants import LEADER, MSG_READ_INDEX_RESP, NO_MEMBER
+from etcdkit.raft.heartbeats import bcast_heartbeat, send_heartbeat
 from etcdkit.raft.raft import Raft
-from etcdkit.raft.read_only import ReadState
+from etcdkit.raft.read_only import PendingRead, ReadState
 
 
 def handle_read_index(raft: Raft, message: Message) -> None:
@@ -43,9 +64,19 @@ def handle_read_ack(raft: Raft, member: int, context: bytes) -> None:
     """As leader: `member` answered the heartbeat that carried `context`."""
     if raft.config.read_only == LEASE_BASED:
         return
-    if raft.tracker.is_won_by(raft.read_only.acknowledge(member, context)):
-        for read in raft.read_only.take_confirmed(context):
+    queue = raft.read_only
+    for read in queue.acknowledge(member, context):
+        if raft.tracker.is_won_by(read.witnesses):
+            queue.remove(read)
+            if read.is_race:
+                queue.fastest = read.witnesses
             _answer(raft, read.request, read.index)
+
+
+def ask_all_again(raft: Raft) -> None:
+    """As leader: a member is late to confirm the reads that wait, so ask all members."""
+    if raft.role == LEADER and not raft.read_only.is_empty:
+        bcast_heartbeat(raft)
 
 
 def handle_read_index_resp(raft: Raft, message: Message) -> None:
@@ -61,13 +92,20 @@ def handle_read_index_resp(raft: Raft, message: Message) -> None:
 
 def _confirm(raft: Raft, message: Message) -> None:
     committed = raft.log.committed
-    if raft.config.read_only == LEASE_BASED or raft.tracker.is_won_by({raft.id}):
+    is_own = message.from_ in (NO_MEMBER, raft.id)
+    asks_few = raft.config.reads_ask_few
+    witnesses = {raft.id, message.from_} if asks_few and not is_own else {raft.id}
+    if raft.config.read_only == LEASE_BASED or raft.tracker.is_won_by(witnesses):
         _answer(raft, message, committed)
         return
-    context = message.entries[0].data
-    raft.read_only.add(message, committed)
-    raft.read_only.acknowledge(raft.id, context)
-    bcast_heartbeat_with(raft, context)
+    queue = raft.read_only
+    # A request may come twice. Under its own context, a late answer to the first heartbeat would count for newer reads.
+    context = queue.new_context() if asks_few else message.entries[0].data
+    knows_fastest = is_own and bool(queue.fastest) and raft.tracker.is_won_by(queue.fastest)
+    queue.add(PendingRead(message, context, committed, witnesses, asks_few and is_own and not knows_fastest))
+    for member in raft.tracker.member_ids:
+        if member != raft.id and (not knows_fastest or member in queue.fastest):
+            send_heartbeat(raft, member, context)
 
 
 def _answer(raft: Raft, request: Message, index: int) -> None:

@@ -32,6 +32,7 @@ class Chaos:
             for pre_vote in (True, False)
         ][seed % 4]
         answers = seed % 8 < 4
+        settings["reads_ask_few"] = seed % 16 < 8
         self.network = Network(3, seed, max_size_per_message=60, answer_bare_commits=answers, **settings)
         self.random = self.network.random
         self.leader_of_term: dict[int, int] = {}

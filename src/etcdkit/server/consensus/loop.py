@@ -44,6 +44,7 @@ from etcdkit.server.consensus.interfaces import (
 )
 from etcdkit.server.consensus.outbox import Outbox
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.consensus.read_timer import ReadTimer
 from etcdkit.server.consensus.waiting_proposals import WaitingProposals
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_MAX, Commits, WriteAheadLog, WriteQueue
 from etcdkit.server.pauses import PAUSE_SECONDS
@@ -102,6 +103,7 @@ class RaftLoop:
             on_written=self._on_written,
         )
         self._outbox = Outbox()
+        self._read_timer = ReadTimer(loop, self._on_late_read)
         self._sends_later = False  # Invariant: between turns, a timer is set while the outbox is not empty.
         self._to_apply: deque[Apply] = deque()
         self._unfinished_began = -1.0  # start time of the first entry of _to_apply; negative: not started
@@ -246,6 +248,12 @@ class RaftLoop:
             while (context := reads.close_read_round()) is not None:
                 raft.read_index(context)
         self._pump()
+        if raft.has_waiting_reads:
+            self._read_timer.start()
+
+    def _on_late_read(self) -> None:
+        self.guard(self._raft.ask_all_again)
+        self.schedule()
 
     def _propose_waiting(self) -> None:
         raft = self._raft
@@ -332,6 +340,7 @@ class RaftLoop:
             self.schedule()
         for context, index in effects.confirmed_reads:
             assert self._reads is not None
+            self._read_timer.stop()
             self._reads.on_reads_confirmed(context, index)
         if effects.apply is not None:
             self._to_apply.append(effects.apply)

@@ -121,6 +121,14 @@ class RaftNode:
         """Ask for the index that a linearizable read must see; `confirmed_reads` will contain it."""
         self._node.read_index(context)
 
+    @property
+    def has_waiting_reads(self) -> bool:
+        """Whether this member leads, and waits for members to confirm a read."""
+        return not self._raft.read_only.is_empty
+
+    def ask_all_again(self) -> None:
+        self._node.ask_all_again()
+
     def tick(self) -> None:
         self._node.tick()
 

@@ -47,6 +47,7 @@ def make_raft_config(
         write_bare_commits=False,
         answer_bare_commits=False,
         max_inflight_bytes=INFLIGHT_BYTES_MAX,
+        reads_ask_few=True,
         check_quorum=True,
         pre_vote=pre_vote,
     )
