@@ -128,6 +128,7 @@ class Server:
         self.store, self.membership, self.auth = self.state.store, self.state.membership, self.state.applier.auth
         self._build_consensus()
         self._build_requests(waiting)
+        self._build_v2_and_watches()
         self._build_parts(compactor)
 
     # -- construction
@@ -260,6 +261,9 @@ class Server:
                 self.raft, self.peers.network, election_timeout_seconds=settings.election_timeout_seconds
             ),
         )
+
+    def _build_v2_and_watches(self) -> None:
+        environment, settings = self.environment, self.settings
         self.v2_keys = V2Keys(
             loop=environment.loop,
             service=self.service,

@@ -59,6 +59,7 @@ def test_a_removed_leader_leads_until_another_member_tells_it(tmp_path: Path) ->
             await member.elect()
             # Another member proposed the removal: a member alone refuses it.
             member.raft.apply_conf_change(add_change(VOTER))
+            member.membership.add_member(VOTER, mirror=False)
             data = remove_change(member.member_id).SerializeToString()
             member.on_conf_change(Entry(2, member.raft.applied_index + 1, ENTRY_CONF_CHANGE, data))
             for _ in range(5 * member.settings.election_ticks):
