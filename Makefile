@@ -16,45 +16,24 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run unit test test-rest test-all test-lowest test-newest coverage format check bench crash campaign attacks sim v2-compare proxy-compare newer client-campaign backup-model round-trip rescue-model kubernetes browser screenshots scenarios docs wheels wheel-test setup dev
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-all browser scenarios sim crash campaign client-campaign backup-model rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test setup
 
-help:                 ## print this list
-	@awk -F ' *## ' '/^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
+help:
+	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
+
+### To begin
 
 run: setup            ## start a member on 127.0.0.1:2379 (its data in ./default.etcd); ARGS="--name x" adds flags
 	exec .venv/bin/etcd $(ARGS)
+
+build:                ## compile the hot modules, for a member about twice as fast: three minutes on two cores
+	@ETCDKIT_PURE=0 tools/setup.sh run
 
 unit: dev             ## the unit tests that start no members or clusters: a minute on two cores
 	.venv/bin/python $(PYTEST) tests/tidy $(UNIT_TESTS) $(ARGS)
 
 test: dev             ## every package, the comparison with the real etcd, crashes, the simulator: 6 minutes on two cores
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh quick)" .venv/bin/python $(PYTEST) --part=quick $(ARGS)
-
-test-rest: dev        ## the slow rest (tests/rest.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
-
-test-all:             ## test, then test-rest
-	$(MAKE) test
-	$(MAKE) test-rest
-
-test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml admits
-	.venv/bin/python tools/environment.py lowest
-	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
-
-test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
-	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(UNIT_TESTS) $(ARGS); \
-	else [ $$? = 3 ]; fi
-
-coverage:             ## the lines that `make test` does not reach, or the tests in ARGS; turns ETCDKIT_PURE=1 on
-	@ETCDKIT_PURE=1 tools/setup.sh dev
-	.venv/bin/python tools/environment.py coverage
-	-build/env-coverage/bin/python $(PYTEST) $(or $(ARGS),--part=quick)
-	build/env-coverage/bin/python -m coverage combine --quiet
-	build/env-coverage/bin/python -m coverage report
-
-format: .venv/bin/ruff ## put imports in order, and lay the code out as `make check` wants it
-	.venv/bin/ruff check --select I --fix .
-	.venv/bin/ruff format .
 
 check: dev            ## style, types, import floors, generated code
 	.venv/bin/ruff check .
@@ -64,10 +43,49 @@ check: dev            ## style, types, import floors, generated code
 	.venv/bin/python tools/generate_pb.py --check
 	.venv/bin/python tools/generate_sync_client.py --check
 
-bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
-	@tools/clients.sh quick >/dev/null
-	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
-	.venv/bin/python -m benchmarks $(ARGS)
+### While you edit
+
+dev:                  ## build what changed, and install what tests need; ETCDKIT_PURE=1 compiles nothing from then on
+	@tools/setup.sh dev
+
+format: .venv/bin/ruff ## put imports in order, and lay the code out as `make check` wants it
+	.venv/bin/ruff check --select I --fix .
+	.venv/bin/ruff format .
+
+coverage:             ## the lines that `make test` does not reach, or the tests in ARGS; turns ETCDKIT_PURE=1 on
+	@ETCDKIT_PURE=1 tools/setup.sh dev
+	.venv/bin/python tools/environment.py coverage
+	-build/env-coverage/bin/python $(PYTEST) $(or $(ARGS),--part=quick)
+	build/env-coverage/bin/python -m coverage combine --quiet
+	build/env-coverage/bin/python -m coverage report
+
+### More tests; CI runs the first three after `make check` and `make test`
+
+test-rest: dev        ## the slow rest (tests/rest.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
+
+test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml admits
+	.venv/bin/python tools/environment.py lowest
+	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
+
+test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
+	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(UNIT_TESTS) $(ARGS); \
+	else [ $$? = 3 ]; fi
+
+test-all:             ## test, then test-rest
+	$(MAKE) test
+	$(MAKE) test-rest
+
+browser: dev          ## the dashboard in Chromium, each view and action, ours and the real etcd: 2 minutes
+	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
+
+scenarios: dev        ## replay the raft scenario files below DIR (default: those of Go's library, which test-rest fetches)
+	.venv/bin/python tools/scenarios.py $(DIR)
+
+### Long runs with faults
+
+sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 6 minutes) from FIRST on: docs/simulator.md
+	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
 	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_crash.py
@@ -75,11 +93,24 @@ crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 
 campaign: dev         ## clusters of 3 and 5 killed, paused, cut off, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_cluster_campaign.py
 
+client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), ours and the real etcd's
+	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
+
+backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
+	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
+
+rescue-model: dev     ## rescues of randomly damaged members against a model, SEEDS of them (default 200, about 2 minutes)
+	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
+
 attacks: dev          ## hostile clients against a cluster, SECONDS each (default 30, about 25 minutes; needs an idle machine)
 	.venv/bin/python -m tests.e2e.attacks --seconds $(SECONDS) $(ARGS)
 
-sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 6 minutes) from FIRST on: docs/simulator.md
-	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
+### Beside Go's etcd and Kubernetes
+
+bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
+	@tools/clients.sh quick >/dev/null
+	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
+	.venv/bin/python -m benchmarks $(ARGS)
 
 v2-compare: dev       ## the v2 API of ours and of the real 3.4.23: the same 2,000 random requests, for each of ten seeds
 	@tools/clients.sh quick >/dev/null
@@ -88,39 +119,23 @@ v2-compare: dev       ## the v2 API of ours and of the real 3.4.23: the same 2,0
 proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with the real etcd: about 3 minutes
 	ETCDKIT_THROUGH=gateway .venv/bin/python -m pytest --numprocesses=3 --dist=loadfile $(V3_TESTS)
 
-.reference/3.6.17/etcdutl:
-	@tools/build_etcd.sh 3.6.17
-
 newer: dev .reference/3.6.17/etcdutl ## compare with a real etcd 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/test_etcdutl_newer_real.py
-
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), ours and the real etcd's
-	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
-
-backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
-	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
 
 round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 kills; and all restores of points in time
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
 	.venv/bin/python -m pytest tests/compat/test_round_trip_real.py tests/compat/test_point_in_time_real.py
 
-rescue-model: dev     ## rescues of randomly damaged members against a model, SEEDS of them (default 200, about 2 minutes)
-	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
-
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
 
-browser: dev          ## the dashboard in Chromium, each view and action, ours and the real etcd: 2 minutes
-	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
-
-screenshots: dev      ## take the pictures in docs/dashboard again: 2 minutes
-	.venv/bin/python -m tests.screenshots
-
-scenarios: dev        ## replay the raft scenario files below DIR (default: those of Go's library, which test-rest fetches)
-	.venv/bin/python tools/scenarios.py $(DIR)
+### To publish
 
 docs:                 ## the documentation site, into build/site
 	@tools/build_docs.sh
+
+screenshots: dev      ## take the pictures in docs/dashboard again: 2 minutes
+	.venv/bin/python -m tests.screenshots
 
 wheels:               ## the sources and a wheel for each Python from 3.11 on that is at hand, into dist: minutes for each
 	@tools/build_wheels.sh
@@ -128,11 +143,11 @@ wheels:               ## the sources and a wheel for each Python from 3.11 on th
 wheel-test: dev       ## install the wheels in dist where nothing else is, and run them
 	ETCDKIT_WHEELS=dist .venv/bin/python -m pytest tests/clients/test_wheels.py
 
+.reference/3.6.17/etcdutl:
+	@tools/build_etcd.sh 3.6.17
+
 setup:
 	@tools/setup.sh run
-
-dev:                  ## build what changed, and install what tests need; ETCDKIT_PURE=1 compiles nothing from then on
-	@tools/setup.sh dev
 
 # Formatting needs no build.
 .venv/bin/ruff:

@@ -3,6 +3,7 @@
     transport/http2/_nghttp2.pyx   by Cython, always: the binding to libnghttp2
     [tool.etcdkit.compiled]        by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
+ETCDKIT_NO_EXTENSIONS=1 builds neither: tools/setup.sh does that in a step of its own, which keeps its results.
 ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/design.md.
 """
 
@@ -15,6 +16,7 @@ import tomllib
 from pathlib import Path
 
 from setuptools import Extension, setup
+from setuptools.command.build_ext import build_ext
 
 # pip also runs this file to read the metadata and to pack the sources. These need no extensions, which take a minute.
 BUILDING = {"build", "build_ext", "bdist_wheel", "editable_wheel", "develop", "install"}
@@ -55,6 +57,7 @@ def make_extensions() -> list[Extension]:
 
     from mypyc.build import mypycify
 
+    print("translating the hot modules to C", flush=True)
     groups = tomllib.loads(Path("pyproject.toml").read_text())["tool"]["etcdkit"]["compiled"]
     return extensions + mypycify(
         ["--config-file=tools/mypyc.ini", *[path for group in groups.values() for path in group]],
@@ -65,10 +68,27 @@ def make_extensions() -> list[Extension]:
     )
 
 
-is_building = bool(BUILDING.intersection(sys.argv))
+class BuildWithProgress(build_ext):
+    """Prints a line for each large extension. The others only load these, and take no time."""
+
+    def build_extension(self, extension: Extension) -> None:
+        product = Path(self.get_ext_fullpath(extension.name))
+        built_at = product.stat().st_mtime if product.exists() else 0.0
+        is_due = any(os.path.getmtime(path) > built_at for path in [*extension.sources, *extension.depends])
+        kilobytes = sum(map(os.path.getsize, extension.sources)) // 1000
+        is_shown = is_due and kilobytes > 100
+        if is_shown:
+            print(f"compiling {extension.name} ({kilobytes:,} kB of C)", flush=True)
+        super().build_extension(extension)
+        if is_shown:
+            print(f"compiled {extension.name}", flush=True)
+
+
+is_building = bool(BUILDING.intersection(sys.argv)) and not os.environ.get("ETCDKIT_NO_EXTENSIONS")
 if is_building:
     check_compiler()
 setup(
     ext_modules=make_extensions() if is_building else [],
+    cmdclass={"build_ext": BuildWithProgress},
     options={"build_ext": {"parallel": os.cpu_count() or 1}},
 )

@@ -1,6 +1,7 @@
 """The modules that mypyc compiles ([tool.etcdkit.compiled] in pyproject.toml), and whether the build is up to date.
 
     python tools/compiled.py digest     print what names the sources, as they are now
+    python tools/compiled.py requirements    print the packages that a build needs
     python tools/compiled.py remove     take away what was compiled: the .py files run
     python tools/compiled.py note       remember that what was compiled was made from the sources as they are now
 
@@ -84,6 +85,8 @@ def main(words: list[str]) -> int:
     match words:
         case ["digest"]:
             print(compiled.digest())
+        case ["requirements"]:
+            print(*tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["build-system"]["requires"])
         case ["remove"]:
             compiled.remove()
         case ["note"]:

@@ -208,12 +208,15 @@ def __getattr__(name: str) -> object:
         return import_module("importlib.metadata").version(__name__)
     if name not in _PLACES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if name == "Etcd" and (advice := import_module(f"{__name__}.cli.programs").advice_before("etcdkit.Etcd")):
+        raise ModuleNotFoundError(advice)
     return getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)
 
 
 # `etcd`, `python -m etcdkit` and `python -m etcdkit.sim` warn if what they run is stale. All others, above all etcdctl,
 # which starts often, pay for these comparisons only.
 if sys.argv and (sys.argv[0] == "-m" or sys.argv[0].endswith("/etcd")):
-    from etcdkit.base.stale_build import warn_if_stale
+    from etcdkit.base.stale_build import stay_uncompiled, warn_if_stale
 
     warn_if_stale()
+    stay_uncompiled()

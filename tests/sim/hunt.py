@@ -8,17 +8,11 @@ one beside it.
 from __future__ import annotations
 
 import sys
-from importlib.machinery import EXTENSION_SUFFIXES, SOURCE_SUFFIXES, ExtensionFileLoader, FileFinder, SourceFileLoader
 from typing import Final
 
+from etcdkit.base.stale_build import prefer_sources
+
 SEEDS_MAX: Final = 500
-
-
-def prefer_sources() -> None:
-    """From now on, import `.py` files rather than the compiled modules beside them."""
-    finder = FileFinder.path_hook((SourceFileLoader, SOURCE_SUFFIXES), (ExtensionFileLoader, EXTENSION_SUFFIXES))
-    sys.path_hooks.insert(0, finder)
-    sys.path_importer_cache.clear()
 
 
 def main(name: str) -> int:

@@ -23,14 +23,16 @@ def test_make_alone_says_what_each_target_does() -> None:
     phony = re.search(r"^\.PHONY: (.*)$", (REPOSITORY / "Makefile").read_text(), re.MULTILINE)
     assert phony
 
-    told = [re.fullmatch(r"make ([\w-]+) +\S.*", line) for line in make()]
+    told = [re.fullmatch(r"make ([\w-]+) +\S.*", line) for line in make() if line.startswith("make")]
 
     # `setup` is a part of `run`.
-    assert [line and line[1] for line in told] == [name for name in phony[1].split() if name != "setup"]
+    assert [line and line[1] for line in told] == [name for name in phony[1].split() if name not in ("help", "setup")]
+    first_group = "\n".join(make()).strip().partition("\n\n")[0]
+    assert re.findall(r"^make (\S+)", first_group, re.MULTILINE) == ["run", "build", "unit", "test", "check"]
 
 
 def test_pages_name_targets_that_exist() -> None:
-    targets = {line.split()[1] for line in make()}
+    targets = {line.split()[1] for line in make() if line.startswith("make")}
     pages = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *REPOSITORY.glob("docs/**/*.md")]
     named = {name for page in pages for name in re.findall(r"(?:`|\$ |=\d )make ([\w-]+)", page.read_text())}
     assert named and named <= targets

@@ -1,4 +1,4 @@
-"""tools/setup.sh: ETCDKIT_PURE=1 holds until ETCDKIT_PURE=0. setup.py: it says what a build lacks."""
+"""tools/setup.sh: each step runs only if it is needed. setup.py: it says what a build lacks."""
 
 from __future__ import annotations
 
@@ -8,34 +8,63 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tools.compiled import REPOSITORY
 
-# In place of the environment's Python: notes each installation, and whether mypyc has a part in it.
+# In place of each Python: records installations and builds, and does to the files what the real steps do.
 RECORDER = """#!/bin/sh
-case "$*" in *"pip install"*) echo "${ETCDKIT_PURE:-compiled}" >>installations ;; esac
+case "$*" in
+  *"install --editable"*) echo libraries >>steps ;;
+  *"venv --without-pip"*) mkdir -p .venv/build/bin && cp "$0" .venv/build/bin/python ;;
+  *build_ext*) [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
+  *"compiled.py digest") cat hot.py ;;
+  *"compiled.py remove") rm -f build/compiled-sources.sha256 ;;
+  *"compiled.py note") mkdir -p build && touch build/compiled-sources.sha256 ;;
+esac
 """
 
 
-def test_pure_python_is_remembered_until_it_is_turned_off(tmp_path: Path) -> None:
+@pytest.fixture
+def set_up(tmp_path: Path):
+    """Run the script in a checkout without sources; return the steps that it took, and whether it says "uncompiled"."""
     (tmp_path / "tools").mkdir()
     (tmp_path / ".venv" / "bin").mkdir(parents=True)
+    (tmp_path / "hot.py").write_text("1")
     shutil.copy(REPOSITORY / "tools" / "setup.sh", tmp_path / "tools")
     python = tmp_path / ".venv" / "bin" / "python"
     python.write_text(RECORDER)
     python.chmod(0o755)
 
-    def set_up(**variables: str) -> list[str]:
-        """Return what all installations so far were told."""
+    def run(want: str, **variables: str) -> list[str]:
+        (tmp_path / "steps").write_text("")
         environment = {name: value for name, value in os.environ.items() if not name.endswith("_PURE")}
-        subprocess.run([tmp_path / "tools" / "setup.sh"], env=environment | variables, check=True)
-        return (tmp_path / "installations").read_text().split()
+        environment |= variables | {"PYTHON": str(python)}
+        command = [tmp_path / "tools" / "setup.sh", want]
+        said = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stderr
+        return (tmp_path / "steps").read_text().split() + ["uncompiled"] * ("`make build`" in said)
 
-    assert set_up() == ["compiled"]
-    assert set_up(ETCDKIT_PURE="1") == ["compiled", "1"]
-    assert set_up() == ["compiled", "1"], "nothing changed, so nothing is installed"
-    assert set_up(ETCDKIT_PURE="0") == ["compiled", "1", "compiled"]
-    assert set_up() == ["compiled", "1", "compiled"]
-    assert set_up(ETCDPY_PURE="1") == ["compiled", "1", "compiled", "1"]
+    return run
+
+
+def test_a_first_run_compiles_only_the_binding_and_no_step_is_repeated(set_up, tmp_path: Path) -> None:
+    assert set_up("run") == ["libraries", "binding", "uncompiled"]
+    assert set_up("run") == ["uncompiled"]
+    assert set_up("run", ETCDKIT_PURE="0") == ["mypyc"]
+    assert set_up("dev") == ["libraries"]
+    assert set_up("run") == []
+
+    (tmp_path / "hot.py").write_text("2")
+    assert set_up("run") == ["mypyc"]
+
+
+def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
+    assert set_up("dev") == ["libraries", "mypyc"]
+    assert set_up("dev", ETCDKIT_PURE="1") == ["binding", "uncompiled"]
+    assert set_up("dev") == ["uncompiled"]
+    assert set_up("dev", ETCDKIT_PURE="0") == ["mypyc"]
+    assert set_up("dev") == []
+    assert set_up("dev", ETCDPY_PURE="1") == ["binding", "uncompiled"]
 
 
 def test_who_cannot_compile_is_told_what_is_missing(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
+from importlib.machinery import EXTENSION_SUFFIXES, SOURCE_SUFFIXES, ExtensionFileLoader, FileFinder, SourceFileLoader
 from pathlib import Path
 from typing import Final
 
@@ -21,6 +22,26 @@ def warn_if_stale(checkout: Path = CHECKOUT) -> None:
     source = find_changed(checkout)
     if source:
         print(f"warning: {source} changed after it was compiled; its old code runs until `make dev`", file=sys.stderr)
+
+
+def stay_uncompiled(checkout: Path = CHECKOUT) -> None:
+    """If nothing is compiled now, ignore what a later build adds: compiled modules work only with each other."""
+    package = checkout / "src" / "etcdkit"
+    if package.is_dir() and not any(package.glob("*__mypyc.*")):
+        prefer_sources(package)
+
+
+def prefer_sources(package: Path = CHECKOUT / "src" / "etcdkit") -> None:
+    """From now on, import the `.py` files of `package` instead of the compiled modules beside them."""
+
+    def make_finder(path: str) -> FileFinder:
+        if not Path(path).is_relative_to(package):
+            raise ImportError  # the next hook takes it
+        return FileFinder(path, (SourceFileLoader, SOURCE_SUFFIXES), (ExtensionFileLoader, EXTENSION_SUFFIXES))
+
+    sys.path_hooks.insert(0, make_finder)
+    for path in [path for path in sys.path_importer_cache if Path(path).is_relative_to(package)]:
+        del sys.path_importer_cache[path]
 
 
 def find_changed(checkout: Path) -> str:

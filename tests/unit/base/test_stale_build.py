@@ -11,7 +11,7 @@ import pytest
 
 from etcdkit.base.stale_build import NOTE, find_changed, warn_if_stale
 from tests.ours import ours_binary
-from tools.compiled import REPOSITORY, Compiled
+from tools.compiled import REPOSITORY, SUFFIX, Compiled
 
 SOURCE = "src/etcdkit/hot.py"
 
@@ -65,3 +65,21 @@ def test_member_and_simulator_warn_and_etcdctl_does_not(tmp_path: Path) -> None:
     # Two processes of its own, which say nothing more.
     assert errors_of(sys.executable, "-m", "etcdkit.sim", "--seeds=1", "--processes=2") == warning
     assert errors_of(str(ours_binary("etcdctl")), "version") == []
+
+
+def test_a_process_that_began_uncompiled_ignores_a_later_build(tmp_path: Path) -> None:
+    package = tmp_path / "src" / "etcdkit"
+    package.mkdir(parents=True)
+    (package / "late.py").write_text("print('source')\n")
+    code = f"""
+import sys
+from pathlib import Path
+from etcdkit.base.stale_build import stay_uncompiled
+stay_uncompiled(Path({str(tmp_path)!r}))
+Path({str(package / f"late{SUFFIX}")!r}).write_text("of a later build")
+sys.path.append({str(package)!r})
+import late
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+
+    assert done.stdout == "source\n", done.stderr

@@ -136,3 +136,9 @@ def test_etcdctl_works_with_protobuf_alone(run: Run, member: RunningEtcd) -> Non
         done = run(code, words, **variables)
         assert (done.returncode, done.stdout) == (1, ""), words
         assert done.stderr.endswith(f"Error: this needs the libraries of a server: {INSTALL}\n")
+
+
+def test_an_embedded_member_says_what_to_install(run: Run) -> None:
+    last_line = run("from etcdkit import Etcd").stderr.splitlines()[-1]
+
+    assert last_line == f"ModuleNotFoundError: etcdkit.Etcd needs the libraries of a server: {INSTALL}"
