@@ -86,13 +86,14 @@ class Follower(Recorder):
             return
         self._member.network.send([answer])
 
-    async def receive_snapshot(self, message: Message, path: str) -> None:
+    async def receive_snapshot(self, message: Message, path: str) -> bool:
         await super().receive_snapshot(message, path)
         assert message.snapshot is not None
         self.last_index = message.snapshot.index
         self._member.network.send(
             [Message(MSG_APP_RESP, message.from_, self._member.member_id, message.term, index=self.last_index)]
         )
+        return True
 
 
 async def join(real: RunningEtcd, tmp_path: Path) -> tuple[Member, Follower, int]:

@@ -141,6 +141,10 @@ class RaftLoop:
         if message.from_ not in LOCAL_THREADS:
             self.guard(lambda: self._step(message))
 
+    @property
+    def has_snapshot_pending(self) -> bool:
+        return self._raft.has_snapshot_pending
+
     def report_unreachable(self, member_id: int) -> None:
         """A message to a peer was dropped."""
         self.guard(lambda: self._raft.report_unreachable(member_id))

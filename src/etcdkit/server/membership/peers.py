@@ -97,6 +97,7 @@ class Peers:
         if not self.foreign_calls.full():
             self.foreign_calls.put_nowait(peer_urls)
 
-    async def receive_snapshot(self, message: Message, path: str) -> None:
+    async def receive_snapshot(self, message: Message, path: str) -> bool:
         """Give the message to raft, which decides whether to install it. The installer finds the file by its index."""
         self._raft_loop.receive(message)
+        return self._raft_loop.has_snapshot_pending

@@ -37,9 +37,9 @@ class Receiver(Protocol):
     def on_foreign_call(self, peer_urls: Sequence[str]) -> None:
         """A member of another cluster has called this one, and was refused. `peer_urls` are what it claims."""
 
-    async def receive_snapshot(self, message: Message, path: str) -> None:
+    async def receive_snapshot(self, message: Message, path: str) -> bool:
         """Give raft a MsgSnap whose database file is at `path`, complete and synced.
 
-        Return when raft has the message; the sender gets its answer then. Raise SnapshotRefused if it is not useful
-        here. The file belongs to the receiver from now on, in both cases.
+        Return whether the file is needed; if not, the transport removes it. The sender gets its answer then. Raise
+        SnapshotRefused if the snapshot is not useful here.
         """

@@ -206,7 +206,8 @@ class SnapshotUpload:
         self._log_info("received and saved database snapshot", message, file.size_bytes)
         # Even if the sender has disconnected meanwhile, the snapshot is complete and useful to raft.
         try:
-            await self._world.receiver.receive_snapshot(message, path)
+            if await self._world.receiver.receive_snapshot(message, path):
+                file.keep()
         except SnapshotRefused as error:
             self._connection.answer(500, f"failed to process raft message ({error})")
             return

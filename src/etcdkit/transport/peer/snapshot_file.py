@@ -83,8 +83,12 @@ class SnapshotFile:
                 await run_on_thread(self._finish)
                 return self._final_path
 
+    def keep(self) -> None:
+        """The saved file has another owner now."""
+        self._path = ""
+
     def discard(self) -> None:
-        """Remove the unfinished file. Does nothing once the file has its final name."""
+        """Remove the file, unless it is kept: it would take the room of the next snapshot."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
@@ -119,8 +123,9 @@ class SnapshotFile:
         os.fsync(self._fd)
         os.close(self._fd)
         self._fd = -1
+        is_copy = os.path.exists(self._final_path)  # of a file that raft may still need
         os.rename(self._path, self._final_path)
-        self._path = ""
+        self._path = "" if is_copy else self._final_path
         directory = os.open(self._directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             os.fsync(directory)

@@ -24,8 +24,9 @@ async def receive_snapshot(server: Server, directory: Path) -> LeaderSnapshot:
     leader = await make_leader_snapshot(directory, joiner=server.membership.get_members()[0])
     path = shutil.copy(leader.path, server.recovered.snapshotter.db_file_path(leader.snapshot.index))
     message = Message(MSG_SNAP, server.member_id, leader.leader_id, LEADER_TERM, snapshot=leader.snapshot)
-    await server.peers.receive_snapshot(message, str(path))
+    assert await server.peers.receive_snapshot(message, str(path))
     await until(lambda: server.raft.applied_index >= leader.snapshot.index and server.raft_loop.is_quiet)
+    assert not await server.peers.receive_snapshot(message, str(path)), "raft ignores it the second time"
     return leader
 
 

@@ -65,6 +65,7 @@ class Recorder:
         self.removed: set[int] = set()
         self.removed_here = 0
         self.foreign_calls: list[Sequence[str]] = []
+        self.needs_snapshots = True
         self.refuses_snapshots = ""
 
     def receive(self, message: Message) -> None:
@@ -85,10 +86,11 @@ class Recorder:
     def on_foreign_call(self, peer_urls: Sequence[str]) -> None:
         self.foreign_calls.append(peer_urls)
 
-    async def receive_snapshot(self, message: Message, path: str) -> None:
+    async def receive_snapshot(self, message: Message, path: str) -> bool:
         if self.refuses_snapshots:
             raise SnapshotRefused(self.refuses_snapshots)
         self.snapshots.append((message, path))
+        return self.needs_snapshots
 
     def types(self) -> list[int]:
         return [message.type for message in self.received]

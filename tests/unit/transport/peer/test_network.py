@@ -417,6 +417,17 @@ def test_a_snapshot_that_fails_is_reported_once_and_leaves_nothing(tmp_path: Pat
     run(body())
 
 
+def test_the_file_of_a_snapshot_that_raft_ignores_is_removed(tmp_path):
+    async def body():
+        async with Both(tmp_path) as both:
+            both.two.recorder.needs_snapshots = False
+            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(b"x"))
+            await until(lambda: both.two.network.metrics().snapshot_receive_success[1] == 1)
+            assert list((tmp_path / "two").iterdir()) == []
+
+    run(body())
+
+
 def test_a_snapshot_that_the_member_refuses_is_reported(tmp_path: Path) -> None:
     async def body() -> None:
         database = BytesDatabase(b"x")

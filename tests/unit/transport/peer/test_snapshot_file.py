@@ -28,6 +28,7 @@ def test_pieces_become_a_file_under_its_index(tmp_path: Path) -> None:
         file.end()
         path = await saving
         assert path == str(tmp_path / "00000000000000ab.snap.db") and file.size_bytes == 71_001
+        file.keep()
         file.discard()
         assert Path(path).read_bytes() == b"a" * 1_000 + b"b" + b"c" * 70_000
         assert Path(path).stat().st_mode & 0o777 == 0o600
@@ -42,6 +43,7 @@ def test_a_newer_copy_takes_the_place_of_an_older_one(tmp_path: Path) -> None:
             file.feed(content)
             file.end()
             path = await file.wait_saved(3)
+        file.discard()  # the first one may be in use
         assert Path(path).read_bytes() == b"new" and len(list(tmp_path.iterdir())) == 1
 
     run(body())
