@@ -163,8 +163,11 @@ def _compress(path: Path) -> None:
     import shutil
 
     partial = path.with_name(path.name + ".gz.tmp")
-    with open(path, "rb") as source, gzip.open(partial, "wb") as target:
-        _copy_access(source.fileno(), target.fileno())
-        shutil.copyfileobj(source, target)
-    os.replace(partial, path.with_name(path.name + ".gz"))
+    try:
+        with open(path, "rb") as source, gzip.open(partial, "wb") as target:
+            _copy_access(source.fileno(), target.fileno())
+            shutil.copyfileobj(source, target)
+        os.replace(partial, path.with_name(path.name + ".gz"))
+    finally:
+        partial.unlink(missing_ok=True)  # on a full disk
     path.unlink()

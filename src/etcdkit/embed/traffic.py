@@ -34,7 +34,9 @@ def build_traffic(server: Server, config: Config) -> Traffic:
             max_size_megabytes=config.audit_log_max_megabytes, max_backups=config.audit_log_max_backups
         )
         audit = AuditLog(
-            AuditFile(Path(config.audit_log), rotation, server.log), loop, has_reads=config.audit_log_reads
+            AuditFile(Path(config.audit_log), rotation, server.log, (config.member_path, config.wal_path)),
+            loop,
+            has_reads=config.audit_log_reads,
         )
         server.state.lessor.on_revoke = audit.note_lease_end
     return Traffic(loop.time, limits, audit)

@@ -1,7 +1,8 @@
 """The file of the audit log, and the thread that writes it. The event loop waits for it only at a stop, briefly.
 
-Lines are dropped if too many wait, or if a write fails. They are counted, the member's log warns of them, and the file
-itself gets a line with their number as soon as it can be written again.
+Lines are dropped if too many wait, if a write fails, or if the member's own disk is nearly full.
+They are counted, the member's log warns of them, and the file itself gets a line with their number as soon as it can be
+written again.
 
 Each counter is changed by one thread only, so there is no lock.
 """
@@ -14,10 +15,12 @@ import queue
 import stat
 import threading
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.disk_space import RESERVE_BYTES, check_room
 from etcdkit.base.log import log_warn
 from etcdkit.base.log_output import STDERR, STDOUT, Output, StreamOutput
 from etcdkit.base.log_rotation import LogRotation, RotatingFile
@@ -36,8 +39,11 @@ def format_moment(unix_ms: int) -> str:
 class AuditFile:
     """Takes batches of lines from the event loop."""
 
-    def __init__(self, path: Path, rotation: LogRotation, log: logging.Logger) -> None:
+    def __init__(
+        self, path: Path, rotation: LogRotation, log: logging.Logger, data_folders: Sequence[Path] = ()
+    ) -> None:
         self._path = path
+        self._data_folders = data_folders
         self._rotation = rotation
         self._log = log
         self._queue: queue.SimpleQueue[tuple[bytes, int] | None] = queue.SimpleQueue()
@@ -109,6 +115,9 @@ class AuditFile:
             if batch or note:
                 if isinstance(output, RotatingFile):
                     output.follow_path()
+                    for folder in self._data_folders:
+                        if folder.stat().st_dev == self._path.stat().st_dev:
+                            check_room(folder, len(batch), reserve_bytes=RESERVE_BYTES)
                 output.write(batch + note.encode())
             self._noted_lines, self._error = dropped_total, ""
         except OSError as error:

@@ -8,9 +8,11 @@ import shutil
 import socket
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
+from etcdkit.api.traffic import audit_file
 from etcdkit.api.traffic.audit_file import QUEUED_BYTES_MAX, AuditFile
 from etcdkit.base.log import format_line, silent_logger
 from etcdkit.base.log_rotation import LogRotation, RotatingFile
@@ -219,3 +221,16 @@ def test_rotation_keeps_the_mode(tmp_path):
     finish(file)
 
     assert [each.stat().st_mode & 0o777 for each in tmp_path.iterdir()] == [0o640, 0o640]
+
+
+@pytest.mark.parametrize("is_shared", [True, False])
+def test_lines_do_not_take_the_reserve_of_the_data(tmp_path, monkeypatch, is_shared):
+    monkeypatch.setattr(audit_file, "RESERVE_BYTES", shutil.disk_usage(tmp_path).total)
+    log, lines = recording_logger()
+    file = AuditFile(tmp_path / "audit.log", LogRotation(), log, [tmp_path if is_shared else Path("/proc")])
+    file.open()
+    file.add(BATCH, 256)
+    file.close()
+
+    assert (tmp_path / "audit.log").read_bytes() == (b"" if is_shared else BATCH)
+    assert ["no space left on device" in line["error"] for line in lines] == [True] * is_shared
