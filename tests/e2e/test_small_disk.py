@@ -5,6 +5,7 @@ Each kind runs twice in a row, under writes, with 0.2, 0.8 and 1.5 times the sto
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import threading
@@ -197,3 +198,12 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
                 disk.leave_free(2.5 * STORE_BYTES)
             wait_caught_up(learner, revision, snapshots=applied + 1)
             wait_tidy(disk)
+
+
+def test_a_start_on_a_full_disk_names_the_disk(tmp_path, disk):
+    disk.leave_free(MIB)
+    with start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), wait=False) as member:
+        assert member.process.wait(PATIENCE_SECONDS) == 1
+    words = json.loads((tmp_path / "default.log").read_text().splitlines()[-1])
+    assert words["msg"] == "cannot use the data directory" and NO_SPACE in words["error"].lower()
+    assert disk.large_files() == []

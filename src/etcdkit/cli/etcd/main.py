@@ -21,7 +21,7 @@ from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
 from etcdkit.cli.etcd.allocator import keep_freed_memory
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
 from etcdkit.cli.etcd.open_files import raise_open_files_limit
-from etcdkit.cli.etcd.start import EXIT_REFUSED, EarlyExit, Prepared, prepare
+from etcdkit.cli.etcd.start import EXIT_REFUSED, EarlyExit, Prepared, log_failed_start, prepare
 from etcdkit.embed.discovery.attempts import FULL
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.config import Config
@@ -137,9 +137,8 @@ def _log_end(log: logging.Logger, config: Config, error: Exception, *, was_ready
     # Errors of the machine or the settings need no stack trace; all others are bugs, so log one.
     is_ours = not isinstance(error, OSError | StorageError | StartError)
     trace = {"stacktrace": "".join(traceback.format_exception(error))} if is_ours else {}
-    reason = str(error) or type(error).__name__
     if was_ready:
-        log_fatal(log, "the member cannot go on", error=reason, **trace)
+        log_fatal(log, "the member cannot go on", error=str(error) or type(error).__name__, **trace)
         return
     if isinstance(error, DiscoveryFailed):
         # Imported here because most members do not use discovery.
@@ -147,8 +146,7 @@ def _log_end(log: logging.Logger, config: Config, error: Exception, *, was_ready
 
         log_discovery_failed(log, config, error)
         return
-    log_warn(log, "failed to start etcd", error=reason)
-    log_fatal(log, "discovery failed", error=reason, **trace)
+    log_failed_start(log, error, **trace)
 
 
 def _signal_text(number: signal.Signals) -> str:

@@ -10,6 +10,7 @@ Messages, their order and the exit codes are etcd's. Upstream: etcdmain.startEtc
 from __future__ import annotations
 
 import dataclasses
+import errno
 import logging
 import os
 import stat
@@ -17,7 +18,9 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.duration import format_duration
+from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import build_logger, close_logger, log_fatal, log_info, log_warn
 from etcdkit.base.passwords import hide_passwords
 from etcdkit.cli.etcd.usage import USAGE, flags_text, version_text
@@ -34,6 +37,7 @@ from etcdkit.embed.settings.variables import CONFIG_FILE_VARIABLE, add_variables
 EXIT_OK: Final = 0
 EXIT_REFUSED: Final = 1
 EXIT_USAGE: Final = 2
+DISK_ERRORS: Final = (errno.EIO, errno.EROFS, errno.EDQUOT)
 
 # Only the owner has access, as in etcd.
 DATA_DIRECTORY_MODE: Final = 0o700
@@ -272,8 +276,14 @@ def _warn_of_mode(path: str, log: logging.Logger) -> None:
         )
 
 
+def log_failed_start(log: logging.Logger, error: Exception, **fields: object) -> None:
+    """Log etcd's two messages. Its "discovery failed" would hide that the disk or the files are the cause."""
+    reason = str(error) or type(error).__name__
+    is_disk = isinstance(error, StorageError) or is_no_space(error) or getattr(error, "errno", 0) in DISK_ERRORS
+    log_warn(log, "failed to start etcd", error=reason)
+    log_fatal(log, "cannot use the data directory" if is_disk else "discovery failed", error=reason, **fields)
+
+
 def _fail(log: logging.Logger, error: Exception) -> None:
-    """Log a failed start with etcd's messages, and exit."""
-    log_warn(log, "failed to start etcd", error=error)
-    log_fatal(log, "discovery failed", error=error)
+    log_failed_start(log, error)
     raise EarlyExit(EXIT_REFUSED)
