@@ -84,7 +84,12 @@ def _build_client_app(
 ) -> HttpMiddleware:
     has_gateway = config.enable_grpc_gateway
     message_bytes_max = config.request_bytes_max + GRPC_OVERHEAD_BYTES
-    gateway = gateway_routes(api.gateway, message_bytes_max=message_bytes_max, is_v2=config.behavior.has_gateway_v2)
+    gateway = gateway_routes(
+        api.gateway,
+        message_bytes_max=message_bytes_max,
+        txn_ops_max=config.max_txn_ops,
+        is_v2=config.behavior.has_gateway_v2,
+    )
     return build_ops_app(
         ops,
         server.log,

@@ -23,8 +23,8 @@ from typing import Final, TypeVar
 
 from starlette.types import Receive, Scope, Send
 
-from etcdkit.api.gateway.decode import encode_message
-from etcdkit.api.gateway.encode import write_message
+from etcdkit.api.gateway.decode import DecodeOptions, encode_steps
+from etcdkit.api.gateway.encode import write_steps
 from etcdkit.api.gateway.exchange import Exchange, Gone, HttpExchange, WebSocketExchange
 from etcdkit.api.gateway.go_json import JsonError
 from etcdkit.api.gateway.origin import HttpOrigin
@@ -43,6 +43,7 @@ from etcdkit.base.errors import (
     UNKNOWN,
     EtcdError,
 )
+from etcdkit.base.tasks import run_in_turns
 from etcdkit.transport.grpc.refusals import too_large
 
 JSON_HEADER: Final = (b"content-type", b"application/json")
@@ -56,9 +57,11 @@ Result = TypeVar("Result")
 class JsonGateway:
     """ASGI application below /v3/ and /v3beta/, for HTTP and WebSocket."""
 
-    def __init__(self, methods: LocalMethods, *, message_bytes_max: int, is_v2: bool = False) -> None:
+    def __init__(self, methods: LocalMethods, *, message_bytes_max: int, txn_ops_max: int, is_v2: bool = False) -> None:
         """`is_v2`: behave as grpc-gateway v2, which etcd has from 3.6 on."""
         self._is_v2 = is_v2
+        self._options = DecodeOptions(is_v2=is_v2, txn_ops_max=txn_ops_max)
+        self._long_texts = asyncio.Lock()
         self._methods = methods
         self._message_bytes_max = message_bytes_max
 
@@ -104,12 +107,14 @@ class JsonGateway:
 
     async def _call(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None) -> None:
         """Answer the request. Raise EtcdError only if nothing has been sent."""
-        reader = RequestReader(exchange)
+        reader = RequestReader(
+            exchange, lambda value: encode_steps(rpc.request, value, self._options), self._long_texts
+        )
         if rpc.takes_stream:
             await self._call_with_stream(exchange, rpc, origin, timeout, reader)
             return
         try:
-            message = self._checked(encode_message(rpc.request, await reader.read_only(), self._is_v2))
+            message = self._checked(await reader.read_only())
         except JsonError as error:
             self._methods.note_refusal(rpc.path, origin, FAILED, "invalid JSON")
             raise EtcdError(str(error), INVALID_ARGUMENT) from None
@@ -120,7 +125,7 @@ class JsonGateway:
                 await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
             return
         answer = await _race(_within(timeout, self._methods.unary(rpc.path, message, origin)), exchange.wait_gone())
-        body = write_message(rpc.response, answer).encode()
+        body = (await run_in_turns(write_steps(rpc.response, answer))).encode()
         await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], body)
 
     async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin) -> LocalStream:
@@ -138,7 +143,7 @@ class JsonGateway:
         self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None, reader: RequestReader
     ) -> None:
         try:
-            first: bytes | None = encode_message(rpc.request, await reader.next(), self._is_v2)
+            first: bytes | None = await reader.next()
         except EOFError:
             first = None
         except JsonError as error:
@@ -146,14 +151,14 @@ class JsonGateway:
         with await self._open(exchange, rpc, origin) as stream:
             if first is not None:
                 await self._send(stream, first)
-            feeding = self._feed(exchange, rpc, stream, reader)
+            feeding = self._feed(exchange, stream, reader)
             await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), feeding)
 
-    async def _feed(self, exchange: Exchange, rpc: Rpc, stream: LocalStream, reader: RequestReader) -> None:
+    async def _feed(self, exchange: Exchange, stream: LocalStream, reader: RequestReader) -> None:
         """Pass the requests on as they arrive; return when the client has disconnected."""
         try:
             while True:
-                await self._send(stream, encode_message(rpc.request, await reader.next(), self._is_v2))
+                await self._send(stream, await reader.next())
         except (EOFError, JsonError):
             stream.end()
         except Gone:
@@ -181,7 +186,8 @@ async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: f
                 if not is_started:
                     is_started = True
                     await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
-                await exchange.write(b'{"result":' + write_message(rpc.response, message).encode() + b"}\n")
+                text = await run_in_turns(write_steps(rpc.response, message))
+                await exchange.write(b'{"result":' + text.encode() + b"}\n")
         if not is_started:  # the handler's headers come only with its end, if at all
             await exchange.start(200, [JSON_HEADER, GRPC_HEADER] if stream.is_started else [JSON_HEADER])
     except TimeoutError:

@@ -4,13 +4,15 @@
 
 Field names may be those of the .proto file or in camel case. 64-bit numbers may be in quotes, enums may be numbers;
 null counts as missing, and unknown fields are ignored. Errors are found in the order of the fields, with Go's texts.
-The protobuf library is not used, because it allows less nesting than etcd.
+The protobuf library is not used, because it allows less nesting than etcd. Lists are converted in slices.
 """
 
 from __future__ import annotations
 
 import binascii
 import re
+from dataclasses import dataclass
+from itertools import islice
 from typing import Any, Final
 
 from etcdkit.api.gateway.go_json import JsonError, Number, kind_name, parse_whole, write_text
@@ -27,6 +29,7 @@ from etcdkit.api.gateway.schema import (
     MessageSchema,
 )
 from etcdkit.base.varint import encode_varint
+from etcdkit.state.mvcc.answer import Steps
 
 _VARINT: Final = 0
 _LENGTH_DELIMITED: Final = 2
@@ -38,19 +41,32 @@ _RANGES: Final = {
     UINT32: (0, (1 << 32) - 1, "uint32"),
     ENUM: (-(1 << 31), (1 << 31) - 1, "protoreflect.EnumNumber"),
 }
-_BASE64 = re.compile(r"(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?", re.ASCII)
-_ALPHABET: Final = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
+_BASE64 = re.compile(r"[A-Za-z0-9+/]*+={0,2}")
+_ALPHABET_RUN = re.compile(rb"[A-Za-z0-9+/\r\n]*")
+_NO_LINE_BREAK = re.compile(rb"[^\r\n]")
+# Items of a list between two yields.
+_STEP_ITEMS: Final = 64
+# Of an unknown name, an error repeats this many characters.
+_SHOWN_CHARACTERS_MAX: Final = 1000
 
 
-def encode_message(schema: MessageSchema, value: Any, is_v2: bool = False) -> bytes:
-    """Return the message's bytes. Raise JsonError. As grpc-gateway v2, `is_v2` takes more forms of base64."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DecodeOptions:
+    """`is_v2`: take more forms of base64, as grpc-gateway v2 does. `txn_ops_max`: --max-txn-ops."""
+
+    is_v2: bool
+    txn_ops_max: int
+
+
+def encode_steps(schema: MessageSchema, value: Any, options: DecodeOptions) -> Steps[bytes]:
+    """Return the message's bytes. Raise JsonError."""
     try:
-        return _message(schema, value, is_v2)
+        return (yield from _message(schema, value, options))
     except RecursionError:
         raise JsonError("invalid character '{' exceeded max depth") from None
 
 
-def _message(schema: MessageSchema, value: Any, is_v2: bool) -> bytes:
+def _message(schema: MessageSchema, value: Any, options: DecodeOptions) -> Steps[bytes]:
     if value is None:
         return b""
     if not isinstance(value, dict):
@@ -60,20 +76,42 @@ def _message(schema: MessageSchema, value: Any, is_v2: bool) -> bytes:
         given = value.get(field.name)
         if field.name not in value:
             given = value.get(field.json_name)
-        if given is not None:
-            parts[field.oneof or field.name] = _field(field, given, is_v2)
+        if given is None:
+            continue
+        if field.is_repeated:
+            parts[field.name] = yield from _list(field, given, options)
+            continue
+        if field.type_ is not None:
+            encoded = yield from _message(field.type_, given, options)
+        elif field.kind == BYTES and isinstance(given, list):  # Go accepts these, too
+            encoded = yield from _octets(given)
+        else:
+            encoded = _scalar(field, given, options.is_v2)
+        # Proto3 does not write default values.
+        is_default = encoded == (b"" if field.kind in (TEXT, BYTES) else b"\0") and field.kind != MESSAGE
+        parts[field.oneof or field.name] = b"" if is_default and not field.oneof else _tagged(field, encoded)
     return b"".join(parts.values())
 
 
-def _field(field: MessageField, value: Any, is_v2: bool) -> bytes:
-    if not field.is_repeated:
-        encoded = _value(field, value, is_v2)
-        # Proto3 does not write default values.
-        is_empty = encoded == (b"" if field.kind in (TEXT, BYTES) else b"\0")
-        return b"" if is_empty and not field.oneof and field.kind != MESSAGE else _tagged(field, encoded)
-    if not isinstance(value, list):
-        raise _cannot(value, "[]json.RawMessage")
-    return b"".join([_tagged(field, _value(field, item, is_v2)) for item in value])
+def _list(field: MessageField, items: Any, options: DecodeOptions) -> Steps[bytes]:
+    if not isinstance(items, list):
+        raise _cannot(items, "[]json.RawMessage")
+    inner, encoded = field.type_, bytearray()
+    # Only transactions have lists of messages. One item above the limit is enough for the handler to refuse them.
+    for number, item in enumerate(items if inner is None else items[: options.txn_ops_max + 1]):
+        if not number % _STEP_ITEMS:
+            yield
+        value = _scalar(field, item, options.is_v2) if inner is None else (yield from _message(inner, item, options))
+        encoded += _tagged(field, value)
+    return bytes(encoded)
+
+
+def _octets(items: list[Any]) -> Steps[bytes]:
+    octets = bytearray()
+    for at in range(0, len(items), _STEP_ITEMS):
+        octets.extend([_integer(_OCTET, item) for item in items[at : at + _STEP_ITEMS]])
+        yield
+    return bytes(octets)
 
 
 def _tagged(field: MessageField, encoded: bytes) -> bytes:
@@ -82,12 +120,9 @@ def _tagged(field: MessageField, encoded: bytes) -> bytes:
     return encode_varint(field.number << 3 | _VARINT) + encoded
 
 
-def _value(field: MessageField, value: Any, is_v2: bool) -> bytes:
+def _scalar(field: MessageField, value: Any, is_v2: bool) -> bytes:
     """Return the value's bytes without tag and length."""
     kind = field.kind
-    if kind == MESSAGE:
-        assert field.type_ is not None
-        return _message(field.type_, value, is_v2)
     if kind == TEXT:
         return _text(value).encode()
     if kind == BYTES:
@@ -111,8 +146,6 @@ def _text(value: Any, go_type: str = "string") -> str:
 
 
 def _bytes(value: Any, is_v2: bool) -> bytes:
-    if isinstance(value, list):  # Go accepts these, too
-        return bytes([_integer(_OCTET, item) for item in value])
     text = _text(value, "[]uint8")
     if is_v2:  # the alphabet for URLs, and no padding
         text = text.replace("-", "+").replace("_", "/")
@@ -123,7 +156,7 @@ def _bytes(value: Any, is_v2: bool) -> bytes:
 def _enum(field: MessageField, name: str) -> int:
     number = field.numbers.get(name)
     if number is None:
-        as_written = write_text(name).replace("\\", "\\\\").replace('"', '\\"')
+        as_written = write_text(name[:_SHOWN_CHARACTERS_MAX]).replace("\\", "\\\\").replace('"', '\\"')
         quoted = f'"{as_written}"'
         raise JsonError(f"unknown value {quoted} for enum {field.enum_name}")
     return number
@@ -155,7 +188,7 @@ def _cannot(value: object, go_type: str) -> JsonError:
 def decode_base64(text: str) -> bytes:
     """Decode standard base64 with padding; line breaks are ignored. Raise JsonError."""
     plain = text.replace("\n", "").replace("\r", "")
-    if not _BASE64.fullmatch(plain):
+    if len(plain) % 4 or not _BASE64.fullmatch(plain):
         raise JsonError(f"illegal base64 data at input byte {_first_defect(text)}")
     return binascii.a2b_base64(plain)
 
@@ -163,23 +196,19 @@ def decode_base64(text: str) -> bytes:
 def _first_defect(text: str) -> int:
     """Return the position that Go's decoder reports for the error."""
     data = text.encode("utf-8")
-    quantum: list[int] = []  # positions of its characters
-    for at, byte in enumerate(data):
-        character = chr(byte)
-        if character in "\r\n":
-            continue
-        if character == "=":
-            return _defect_of_padding(data, at, len(quantum))
-        if character not in _ALPHABET:
-            return at
-        quantum = [] if len(quantum) == 3 else [*quantum, at]
-    return len(data) - len(quantum)
+    run = _ALPHABET_RUN.match(data)
+    assert run is not None
+    at = run.end()
+    have = len(run.group().translate(None, b"\r\n")) % 4  # characters of the last group of four
+    if at == len(data):
+        return at - have
+    return _defect_of_padding(data, at, have) if data[at] == ord("=") else at
 
 
 def _defect_of_padding(data: bytes, at: int, have: int) -> int:
     if have < 2:
         return at
-    rest = [(position, byte) for position, byte in enumerate(data[at + 1 :], at + 1) if byte not in b"\r\n"]
+    rest = [(match.start(), data[match.start()]) for match in islice(_NO_LINE_BREAK.finditer(data, at + 1), 2)]
     if have == 2:
         if not rest:
             return len(data)

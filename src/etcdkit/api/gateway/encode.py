@@ -11,32 +11,53 @@ from base64 import b64encode
 from typing import Final
 
 from etcdkit.api.gateway.go_json import write_text
-from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, MESSAGE, TEXT, UINT32, MessageField, MessageSchema
+from etcdkit.api.gateway.schema import BOOL, BYTES, ENUM, INT64, TEXT, UINT32, MessageField, MessageSchema
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.varint import decode_varint
+from etcdkit.state.mvcc.answer import Steps
 
 _SIGN: Final = 1 << 63
 _RANGE: Final = 1 << 64
+# Bytes that are read, and items of a list that are written, between two yields.
+_STEP_BYTES: Final = 8192
+_STEP_ITEMS: Final = 64
 
 
-def write_message(schema: MessageSchema, data: bytes) -> str:
+def write_steps(schema: MessageSchema, data: bytes) -> Steps[str]:
     """Return the JSON object of a message that this server encoded."""
-    values = _read_fields(schema, data)
+    values: dict[int, list[int | bytes]] = {}
+    at = 0
+    while (at := _read_fields(schema, data, at, values)) < len(data):
+        yield
     parts = []
     for field in schema.fields:
         found = values.get(field.number)
         if found is None:
             continue
         if field.is_repeated:
-            parts.append(f'"{field.name}":[' + ",".join([_write(field, value) for value in found]) + "]")
-        elif found[-1] or field.kind == MESSAGE or field.oneof:
+            parts.append(f'"{field.name}":[' + (yield from _list_steps(field, found)) + "]")
+        elif field.type_ is not None and isinstance(found[-1], bytes):
+            parts.append(f'"{field.name}":' + (yield from write_steps(field.type_, found[-1])))
+        elif found[-1] or field.oneof:
             parts.append(f'"{field.name}":' + _write(field, found[-1]))
     return "{" + ",".join(parts) + "}"
 
 
-def _read_fields(schema: MessageSchema, data: bytes) -> dict[int, list[int | bytes]]:
-    values: dict[int, list[int | bytes]] = {}
-    at, end = 0, len(data)
+def _list_steps(field: MessageField, items: list[int | bytes]) -> Steps[str]:
+    texts: list[str] = []
+    for item in items:
+        if not len(texts) % _STEP_ITEMS:
+            yield
+        if field.type_ is not None and isinstance(item, bytes):
+            texts.append((yield from write_steps(field.type_, item)))
+        else:
+            texts.append(_write(field, item))
+    return ",".join(texts)
+
+
+def _read_fields(schema: MessageSchema, data: bytes, at: int, values: dict[int, list[int | bytes]]) -> int:
+    """Add the fields of one step to `values`; return where the next one begins."""
+    end = min(len(data), at + _STEP_BYTES)
     while at < end:
         tag = data[at]
         if tag < 128:
@@ -60,7 +81,7 @@ def _read_fields(schema: MessageSchema, data: bytes) -> dict[int, list[int | byt
                 values[number] = [value]
             else:
                 known.append(value)
-    return values
+    return at
 
 
 def _write(field: MessageField, value: int | bytes) -> str:
@@ -68,9 +89,6 @@ def _write(field: MessageField, value: int | bytes) -> str:
     if isinstance(value, bytes):
         if kind == BYTES:
             return f'"{b64encode(value).decode()}"'
-        if kind == MESSAGE:
-            assert field.type_ is not None
-            return write_message(field.type_, value)
         if kind == TEXT:
             return write_text(value.decode("utf-8", "replace"))
         raise InvariantError(f"{field.name} is no number on the wire")

@@ -19,9 +19,12 @@ from etcdkit.api.v3.local import LocalMethods
 SOCKET_PREFIXES: Final = (PREFIX.encode(), BETA_PREFIX.encode())
 
 
-def gateway_routes(methods: LocalMethods, *, message_bytes_max: int, is_v2: bool = False) -> Sequence[BaseRoute]:
+def gateway_routes(
+    methods: LocalMethods, *, message_bytes_max: int, txn_ops_max: int, is_v2: bool = False
+) -> Sequence[BaseRoute]:
     """Return the routes for a Starlette application."""
-    return [GatewayRoute(JsonGateway(methods, message_bytes_max=message_bytes_max, is_v2=is_v2))]
+    gateway = JsonGateway(methods, message_bytes_max=message_bytes_max, txn_ops_max=txn_ops_max, is_v2=is_v2)
+    return [GatewayRoute(gateway)]
 
 
 def note_ignored_name(methods: LocalMethods, scope: Scope) -> None:

@@ -21,7 +21,7 @@ from tests.unit.event_loop import run, until
 @asynccontextmanager
 async def open_gateway(tmp_path: Path) -> AsyncIterator[tuple[Server, JsonGateway]]:
     async with running_server(tmp_path) as (server, api):
-        yield server, JsonGateway(api.gateway, message_bytes_max=1000)
+        yield server, JsonGateway(api.gateway, message_bytes_max=1000, txn_ops_max=128)
 
 
 async def ask(gateway: JsonGateway, path: str, body: bytes = b"{}", **options: str) -> FakeClient:
@@ -119,7 +119,9 @@ def test_a_bug_of_a_handler_is_told_to_the_loop() -> None:
     async def scenario() -> None:
         told: list[dict[str, object]] = []
         asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
-        gateway = JsonGateway(LocalMethods({b"/etcdserverpb.KV/Put": UnaryMethod(break_down)}), message_bytes_max=100)
+        gateway = JsonGateway(
+            LocalMethods({b"/etcdserverpb.KV/Put": UnaryMethod(break_down)}), message_bytes_max=100, txn_ops_max=128
+        )
         client = await ask(gateway, "/v3/kv/put")
         assert client.status == 500 and b"AssertionError: a bug" in client.body
         assert isinstance(told[0]["exception"], AssertionError)

@@ -4,10 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.api.gateway.decode import decode_base64, encode_message
+from etcdkit.api.gateway.decode import DecodeOptions, decode_base64, encode_steps
 from etcdkit.api.gateway.go_json import JsonError, parse_whole
 from etcdkit.api.gateway.schema import schema_of
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.mvcc.answer import run_steps
+
+OPTIONS = DecodeOptions(is_v2=False, txn_ops_max=128)
+
+
+def encode_message(schema, value):
+    return run_steps(encode_steps(schema, value, OPTIONS))
 
 
 def put(text: str) -> rpc_pb2.PutRequest:
@@ -80,3 +87,19 @@ def test_base64_is_strict_and_its_defects_are_found_where_go_finds_them(text: st
 
 def test_base64_may_have_line_breaks() -> None:
     assert decode_base64("Zm\n9v\r\n") == b"foo"
+
+
+def test_of_too_many_operations_only_one_above_the_limit_is_converted():
+    many = {"compare": [{}] * 100_000, "success": [{"request_txn": {"failure": [{}] * 100_000}}]}
+
+    request = rpc_pb2.TxnRequest.FromString(encode_message(schema_of(rpc_pb2.TxnRequest.DESCRIPTOR), many))
+
+    assert len(request.compare) == len(rpc_pb2.TxnRequest.FromString(request.success[0].request_txn).failure) == 129
+
+
+@pytest.mark.parametrize(("kind", "name"), [(rpc_pb2.PutRequest, "key"), (rpc_pb2.WatchCreateRequest, "filters")])
+def test_long_lists_are_converted_whole_and_in_steps(kind, name):
+    schema, value = schema_of(kind.DESCRIPTOR), parse_whole(f'{{"{name}":{[1] * 10_000}}}')
+
+    assert len(list(encode_steps(schema, value, OPTIONS))) >= 100
+    assert list(getattr(kind.FromString(encode_message(schema, value)), name)) == [1] * 10_000

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.api.gateway.encode import write_message
+from etcdkit.api.gateway.encode import write_steps
 from etcdkit.api.gateway.schema import schema_of
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import kv_pb2, rpc_pb2
+from etcdkit.state.mvcc.answer import run_steps
+
+
+def write_message(schema, data):
+    return run_steps(write_steps(schema, data))
 
 
 def test_names_order_and_kinds() -> None:
@@ -56,3 +61,11 @@ def test_texts_of_auth_are_texts_and_nested_transactions_messages() -> None:
 def test_what_is_no_message_of_ours_is_our_bug() -> None:
     with pytest.raises(InvariantError):
         write_message(schema_of(rpc_pb2.HashResponse.DESCRIPTOR), b"\x15\0\0\0\0")
+
+
+def test_a_long_response_is_written_whole_and_in_steps():
+    schema = schema_of(rpc_pb2.RangeResponse.DESCRIPTOR)
+    data = rpc_pb2.RangeResponse(kvs=[{"key": b"foo"}] * 10_000, more=True).SerializeToString()
+
+    assert len(list(write_steps(schema, data))) >= 100
+    assert write_message(schema, data) == '{"kvs":[' + ",".join(['{"key":"Zm9v"}'] * 10_000) + '],"more":true}'

@@ -13,7 +13,7 @@ from tests.unit.event_loop import run
 
 
 def test_its_paths_are_below_its_prefixes_only() -> None:
-    routes = gateway_routes(LocalMethods({}), message_bytes_max=100)
+    routes = gateway_routes(LocalMethods({}), message_bytes_max=100, txn_ops_max=128)
     app = build_ops_app(FakeMember(), logging.getLogger("test"), more_routes=routes)
 
     assert call(app, "/v3/x", method="POST").body == "Not Found\n"
@@ -26,7 +26,7 @@ def test_its_paths_are_below_its_prefixes_only() -> None:
 
 def test_a_foreign_host_gets_no_socket_either() -> None:
     async def scenario() -> None:
-        routes = gateway_routes(LocalMethods({}), message_bytes_max=100)
+        routes = gateway_routes(LocalMethods({}), message_bytes_max=100, txn_ops_max=128)
         app = build_ops_app(FakeMember(), logging.getLogger("test"), hosts=("good",), more_routes=routes)
         client = FakeClient("/v3/watch", headers={"host": "evil"})
         client.scope |= {"type": "websocket", "scheme": "ws", "extensions": {"websocket.http.response": {}}}

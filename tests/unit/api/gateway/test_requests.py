@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from etcdkit.api.gateway.exchange import HttpExchange
@@ -11,8 +13,13 @@ from tests.unit.api.gateway.asgi import FakeClient
 from tests.unit.event_loop import run
 
 
+def unchanged(value):
+    yield
+    return value
+
+
 def reader_of(client: FakeClient) -> RequestReader:
-    return RequestReader(HttpExchange(client.scope, client.receive, client.send))
+    return RequestReader(HttpExchange(client.scope, client.receive, client.send), unchanged, asyncio.Lock())
 
 
 def test_values_come_as_soon_as_they_are_whole() -> None:
@@ -62,6 +69,17 @@ def test_a_unary_body_is_read_to_its_end_and_its_first_value_counts() -> None:
         client.end_body()
         empty.end_body()
         assert await reader_of(client).read_only() == {"a": True}
-        assert await reader_of(empty).read_only() is None
+        assert await reader_of(empty).read_only() == b""
+
+    run(scenario())
+
+
+def test_other_work_runs_between_the_values_of_one_piece():
+    async def scenario():
+        reader, ran = reader_of(FakeClient("/", b"{}{}")), []
+        await reader.next()
+        asyncio.get_running_loop().call_soon(ran.append, True)
+        await reader.next()
+        assert ran
 
     run(scenario())
