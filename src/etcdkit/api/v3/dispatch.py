@@ -5,7 +5,7 @@ A call whose client has disconnected stays in the map until its answer comes; th
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -131,7 +131,11 @@ class Dispatcher:
             if slow is not None and slow.is_slow(slow.clock() - began):
                 slow.tell(call, None, slow.clock() - began)
 
-        self._tasks.start_request(wait_and_answer(), lambda error: call.fail(error.code, error.text))
+        self.start(call, wait_and_answer())
+
+    def start(self, call: Call, work: Coroutine[object, object, None]) -> None:
+        """Run `work` as a task; `call` fails with the EtcdError that it raises."""
+        self._tasks.start_request(work, lambda error: call.fail(error.code, error.text))
 
 
 def auth_info_of(call: Call) -> AuthInfo | None:

@@ -5,21 +5,27 @@ Source: etcdserverpb.KV; the checks are those of upstream's api/v3rpc/key.go.
 
 from __future__ import annotations
 
+import asyncio
+
 from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, refuse
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.tasks import run_in_turns
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
+from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
+from etcdkit.state.mvcc.txn_plan import TxnPlan
 from etcdkit.state.mvcc.validate import (
+    begin_txn_check,
     check_delete_request,
+    check_nested_steps,
     check_put_request,
     check_range_request,
-    check_txn_request,
 )
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
@@ -53,6 +59,7 @@ class KvApi:
         self._compactions = compactions
         self._txn_ops_max = txn_ops_max
         self._checks_sort_order = checks_sort_order
+        self._long_check = asyncio.Lock()  # one at a time: parsed, a request may take a hundred times its size
 
     def put(self, call: Call) -> None:
         try:
@@ -84,15 +91,26 @@ class KvApi:
         try:
             body = call.message
             request = _parse_txn(body)
-            plan = check_txn_request(request, self._txn_ops_max, self._checks_sort_order)
+            plan = begin_txn_check(request, self._txn_ops_max, self._checks_sort_order)
             if is_txn_readonly(plan):
                 call_id = self._dispatcher.take_call_id(call)
                 serializable = is_txn_serializable(plan)
                 self._reads.submit_readonly_txn(call_id, plan, serializable=serializable, auth_info=auth_info_of(call))
-            else:
+            elif plan.is_flat:
                 self._dispatcher.propose(call, kinds.TXN, plan, body)
+            else:
+                steps = check_nested_steps(plan, self._txn_ops_max, self._checks_sort_order)
+                if next(steps, True):  # it has ended in its first slice
+                    self._dispatcher.propose(call, kinds.TXN, plan, body)
+                else:
+                    self._dispatcher.start(call, self._propose_checked(call, plan, steps))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
+
+    async def _propose_checked(self, call: Call, plan: TxnPlan, steps: Steps[None]) -> None:
+        async with self._long_check:
+            await run_in_turns(steps)
+        self._dispatcher.propose(call, kinds.TXN, plan, call.message)
 
     async def _compact_physically(self, request: rpc_pb2.CompactionRequest, auth_info: AuthInfo | None) -> bytes:
         answer = await self._service.call(kinds.COMPACTION, request, auth_info)

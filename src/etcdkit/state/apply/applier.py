@@ -37,9 +37,9 @@ from etcdkit.state.auth import AuthStore
 from etcdkit.state.auth.checks import Permissions
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import ClusterMembership, MembershipChange
+from etcdkit.state.mvcc import txn_plan
 from etcdkit.state.mvcc.answer import Answer, Steps
 from etcdkit.state.mvcc.store import Store
-from etcdkit.state.mvcc.txn_plan import read_all
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
@@ -167,7 +167,7 @@ class Applier:
                 return 0, None
             proposal = decode_entry_data(entry.data)
             if proposal.kind == kinds.TXN:
-                proposal.request = read_all(proposal.request)
+                proposal.request = txn_plan.read_request(proposal.request)
             elif proposal.kind == kinds.V2:
                 proposal.request = read_request(proposal.request)
         result: Result | None = None
@@ -205,9 +205,17 @@ class Applier:
             steps = self._store.compaction_steps(proposal.request)
         else:
             is_awaited = self.is_awaited(proposal.request_id)
-            steps = self._store.txn_steps(proposal.request, is_awaited=is_awaited)
+            steps = self._txn_steps(proposal.request, proposal.auth_info, is_awaited)
         self._unfinished = _Unfinished(index, proposal.request_id, is_awaited, steps)
         return self._unfinished
+
+    def _txn_steps(self, plan: txn_plan.TxnPlan, auth_info: AuthInfo, is_awaited: bool) -> Steps[Answer]:
+        if not plan.is_flat:
+            yield from txn_plan.walk_steps(plan)
+            self._check_guards(kinds.TXN, plan)
+            if self.auth.is_enabled:
+                yield from self.permissions.txn_steps(plan, auth_info)
+        return (yield from self._store.txn_steps(plan, is_awaited=is_awaited))
 
     def _resume(self, unfinished: _Unfinished, entry: Entry) -> tuple[int, Result | None] | None:
         """Run the next slice of an entry, unless it must wait."""
@@ -254,6 +262,8 @@ class Applier:
 
     def _dispatch(self, kind: int, request: Any, auth_info: AuthInfo, index: int) -> Result | None:
         """Apply a request and return its result; None if it must be applied in slices."""
+        if kind == kinds.TXN and not request.is_flat:
+            return None  # it may be long, so its guards run in slices, too
         if self.guarded:
             self._check_guards(kind, request)
             if self.auth.is_enabled:

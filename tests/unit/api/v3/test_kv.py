@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from google.protobuf.message import Message
 
+from etcdkit.api.v3.kv import KvApi
 from etcdkit.pb.rpc_pb2 import (
     CompactionRequest,
     CompactionResponse,
@@ -23,7 +24,7 @@ from etcdkit.pb.rpc_pb2 import (
     TxnRequest,
     TxnResponse,
 )
-from tests.unit.api.v3.unary_call import Api, open_api
+from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
 from tests.unit.event_loop import run, until
 
 Choose = Callable[[Api], Callable[[Any], None]]
@@ -166,5 +167,27 @@ def test_a_compaction_answers_at_once_a_physical_one_when_it_is_done(tmp_path: P
             await api.ask(api.kv.compact, CompactionRequest(revision=6, physical=True), CompactionResponse)
 
             assert not api.server.store.is_compacting
+
+    run(scenario())
+
+
+def test_a_wide_nested_transaction_is_checked_in_later_turns(tmp_path):
+    async def scenario():
+        keys = (b"%d" % number for number in range(2500))
+        levels = [TxnRequest(success=[put_op(next(keys)) for _ in range(50)]) for _ in range(50)]
+        wide = [RequestOp(request_txn=level.SerializeToString()) for level in levels]
+        async with open_api(tmp_path) as api:
+            server = api.server
+            kv = KvApi(
+                server.service, server.reads, api.dispatcher, api.header, server.upkeep.compactions, txn_ops_max=128
+            )
+            refused = UnaryCall(TxnRequest(success=[*wide, put_op(b"2499")]).SerializeToString())
+            kv.txn(refused)
+            assert not refused.is_answered
+            await until(lambda: refused.is_answered)
+            assert refused.status == (3, "etcdserver: duplicate key given in txn request")
+
+            response = await api.ask(kv.txn, TxnRequest(success=wide), TxnResponse)
+            assert (len(response.responses), server.store.keys_total) == (50, 2500)
 
     run(scenario())

@@ -121,3 +121,20 @@ def test_entries_are_checked_when_they_are_applied(machine: Machine) -> None:
     assert isinstance(machine.apply(kinds.PUT, pb.PutRequest(key=b"w")), UserEmpty)
     with pytest.raises(EtcdError):
         machine.applier.permissions.check_request(kinds.PUT, pb.PutRequest(key=b"w"), NO_AUTH_INFO)
+
+
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_a_wide_nested_transaction_is_parsed_and_refused_in_slices(machine, is_ours):
+    level = pb.TxnRequest(success=[op(pb.RangeRequest(key=b"r"))] * 60)
+    request = pb.TxnRequest(success=[op(txn(pb.PutRequest(key=b"x"))), *[op(level)] * 60])
+    entry = machine.entry(kinds.TXN, request, is_ours=is_ours)
+    if is_ours:
+        entry.request.auth_info = USER
+
+    calls = 1
+    while (outcome := machine.applier.apply_entry(entry)) is None:
+        calls += 1
+
+    assert calls > 3
+    assert type(outcome[1]) is (PermissionDenied if is_ours else UserEmpty)
+    assert machine.applier.consistent_index == entry.index
