@@ -17,6 +17,8 @@ from typing import Final, NamedTuple
 from etcdkit.base.go_text import SPACES
 from etcdkit.base.socket_name import certificate_name
 
+# Of one member. A request could have 300,000, which take seconds to check.
+URLS_MAX: Final = 1000
 SCHEMES: Final = ("http", "https", "unix", "unixs")
 SOCKET_SCHEMES: Final = ("unix", "unixs")
 _SCHEME: Final = re.compile(r"[A-Za-z][A-Za-z0-9+.\-]*:")
@@ -72,6 +74,8 @@ def read_urls(texts: Sequence[str]) -> tuple[str, ...]:
     """Return a member's URLs in their stored form: sorted, with duplicates."""
     if not texts:
         raise UrlError("no valid URLs given")
+    if len(texts) > URLS_MAX:
+        raise UrlError(f"more than {URLS_MAX} URLs given")
     items = [text.strip(SPACES) for text in texts]
     for item in items:
         check_url(item)

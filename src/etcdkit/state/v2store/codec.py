@@ -27,10 +27,15 @@ _ZERO_TIME: Final = "0001-01-01T00:00:00Z"
 _NS_PER_SECOND: Final = 1_000_000_000
 _NAMESPACE_LENGTH: Final = len("/1")
 _EPOCH: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-_SPECIAL: Final = re.compile(r'[\x00-\x1f"\\<>&\u2028\u2029\ud800-\udfff]')
-# The ASCII characters of `_SPECIAL`.
 _SPECIAL_BYTES: Final = bytes(range(0x20)) + b'"\\<>&'
-_SHORT_ESCAPES: Final = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+_SHORT_ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+# The backslash comes first, because the other escapes contain one.
+_ESCAPES: Final = {
+    character: _SHORT_ESCAPES.get(character) or f"\\u{ord(character):04x}"
+    for character in "\\\u2028\u2029" + _SPECIAL_BYTES.decode()
+}
+# A lone surrogate stands for a byte of invalid UTF-8.
+_SURROGATE: Final = re.compile(r"[\ud800-\udfff]")
 _TIME: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)")
 # Go's decoder allows 10,000 levels of JSON, and a directory takes two.
 _DEPTH_MAX: Final = 5_000
@@ -91,10 +96,13 @@ def encode_text(text: str) -> bytes:
 
 def encode_string(text: str) -> str:
     """Return `text` as a JSON string as Go writes it: HTML characters are escaped, and invalid UTF-8 is replaced."""
-    # Nearly all text has nothing to escape. This check is several times faster than the regular expression.
+    # Nearly all text has nothing to escape.
     if text.isascii() and len(text.encode().translate(None, _SPECIAL_BYTES)) == len(text):
         return f'"{text}"'
-    return '"' + _SPECIAL.sub(_escape, text) + '"'
+    for character, escape in _ESCAPES.items():  # no work in Python for each character: there may be millions
+        if character in text:
+            text = text.replace(character, escape)
+    return '"' + (text if text.isascii() else _SURROGATE.sub(r"\\ufffd", text)) + '"'
 
 
 def encode_time(unix_ns: int) -> str:
@@ -160,13 +168,6 @@ def encode_view(view: NodeView, cut: int = 0) -> str:
     if view.created_index:
         parts.append(f'"createdIndex":{view.created_index}')
     return "{" + ",".join(parts) + "}"
-
-
-def _escape(match: re.Match[str]) -> str:
-    character = match[0]
-    if 0xD800 <= ord(character) <= 0xDFFF:  # a lone surrogate: a byte of invalid UTF-8
-        return "\\ufffd"
-    return _SHORT_ESCAPES.get(character) or f"\\u{ord(character):04x}"
 
 
 def _decode_node(data: dict[str, Any], parent: Node | None, depth: int) -> Node:

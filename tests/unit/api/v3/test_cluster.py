@@ -87,7 +87,9 @@ def test_a_learner_is_added_updated_and_removed(tmp_path: Path) -> None:
     run(scenario())
 
 
-@pytest.mark.parametrize("urls", [[], ["bad"], ["http://a"], ["http://a:1/"], ["ftp://a:1"], ["http://a:1", ""]])
+@pytest.mark.parametrize(
+    "urls", [[], ["bad"], ["http://a"], ["http://a:1/"], ["ftp://a:1"], ["http://a:1", ""], ["http://a:1"] * 1001]
+)
 def test_urls_that_are_none_change_nothing(tmp_path: Path, urls: list[str]) -> None:
     """MemberUpdate, too: a Go member that finds such a URL in the log panics, as does every other."""
 
