@@ -16,7 +16,9 @@ from typing import Final
 
 from etcdkit.api.traffic.audit_file import AuditFile, format_moment
 from etcdkit.api.traffic.visit import DENIED, DONE, LIMITED, UNCERTAIN, Visit
+from etcdkit.base.isolation import report_failure
 from etcdkit.base.key_text import key_text
+from etcdkit.state.mvcc.answer import Steps, run_steps
 
 # Longer keys and names are cut. A byte takes at most five characters.
 TEXT_BYTES_MAX: Final = 1024
@@ -95,6 +97,7 @@ class AuditLog:
         # The leases that clients of this member are revoking; once one has ended, with the fields of its keys.
         self._revoking: dict[int, str] = {}
         self._loop = loop
+        self._jobs: list[Steps[None]] = []  # lines that are made in slices
         self._lines: list[str] = []
         self._characters = 0
         self._moment_ms = 0
@@ -118,6 +121,28 @@ class AuditLog:
         self._characters += len(line)
         if self._characters >= BATCH_CHARACTERS:
             self.flush()
+
+    def write_parts(self, visit: Visit, fields: str, parts: Steps[list[str]], result: str, is_answered: bool) -> None:
+        """Add a line for each part: now if they are made in one slice, otherwise some turns later."""
+        job = self._part_steps(visit, fields, parts, result, is_answered)
+        self._jobs.append(job)
+        self._run_slice(job)
+
+    def _part_steps(
+        self, visit: Visit, fields: str, parts: Steps[list[str]], result: str, is_answered: bool
+    ) -> Steps[None]:
+        try:
+            texts = yield from parts
+            for text in texts:
+                self.write(visit, fields + text, result, is_answered)
+        except Exception as error:
+            report_failure("an audit line", error)
+
+    def _run_slice(self, job: Steps[None]) -> None:
+        if next(job, True):
+            self._jobs.remove(job)
+        else:
+            self._loop.call_soon(self._run_slice, job)
 
     def _show_sender(self, visit: Visit) -> str:
         sender = self._senders.get(visit.peer)
@@ -170,6 +195,8 @@ class AuditLog:
 
     def close(self) -> None:
         """The member has stopped."""
+        for job in self._jobs:
+            run_steps(job)
         for visit, fields in self.unfinished.items():
             self.write(visit, fields, UNCERTAIN, False)
         self.unfinished.clear()

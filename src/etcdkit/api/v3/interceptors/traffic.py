@@ -22,7 +22,7 @@ from etcdkit.api.traffic.visit import DONE, UNCERTAIN, LoadRow, Visit
 from etcdkit.api.v3.interceptors.authentication import Authenticator
 from etcdkit.api.v3.interceptors.traffic_fields import MethodFacts
 from etcdkit.api.v3.interceptors.traffic_results import find_result, show_error
-from etcdkit.api.v3.interceptors.traffic_txn import show_ops
+from etcdkit.api.v3.interceptors.traffic_txn import show_ops_steps
 from etcdkit.api.v3.interceptors.traffic_wire import find_event_key, find_revision
 from etcdkit.api.v3.local import LocalCall, WebOrigin
 from etcdkit.base.errors import CANCELED, INTERNAL, RESOURCE_EXHAUSTED, EtcdError, RequestTooManyRequests
@@ -247,8 +247,8 @@ class ObservedCall(Visit):
             fields += text_field("for", self._outer.encode())
         is_answered = not self._call.closed
         if facts.is_txn and request is not None:
-            for ops in show_ops(request, response, has_failed=result != DONE and result != UNCERTAIN):
-                audit.write(self, fields + ops, result, is_answered)
+            parts = show_ops_steps(request, response, has_failed=result != DONE and result != UNCERTAIN)
+            audit.write_parts(self, fields, parts, result, is_answered)
         else:
             audit.write(self, fields, result, is_answered)
 

@@ -2,12 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from etcdkit.api.traffic.audit import lease_field, text_field
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, TooManyOps
 from etcdkit.pb.rpc_pb2 import TxnRequest, TxnResponse
-from etcdkit.state.mvcc.txn_plan import DELETE_RANGE, NOTHING, PUT, TXN, Op, TxnPlan, read_nested, read_request
+from etcdkit.state.mvcc.answer import SLICE_KVS, Steps
+from etcdkit.state.mvcc.txn_plan import (
+    DELETE_RANGE,
+    NO_LIMIT,
+    NOTHING,
+    PUT,
+    TXN,
+    Op,
+    TxnPlan,
+    read_nested,
+    read_request,
+)
 
 # A transaction with more operations than fit into so many bytes continues in further lines.
 OPS_BYTES_MAX: Final = 16_384
@@ -41,11 +53,15 @@ def first_key(request: TxnRequest) -> bytes:
     return b""
 
 
-def show_ops(request: TxnRequest, response: TxnResponse | None, *, has_failed: bool) -> list[str]:
+def show_ops_steps(request: TxnRequest, response: TxnResponse | None, *, has_failed: bool) -> Steps[list[str]]:
     """Return the field `ops`, once for each line: the operations that ran; without a response, all and the compares."""
     lines: list[list[str]] = [[]]
     size = 0
-    for text in _list_ops(request, response, has_failed):
+    for count, text in enumerate(_list_ops(request, response, has_failed), 1):
+        if not count % SLICE_KVS:
+            yield
+        if not text:
+            continue
         if size > OPS_BYTES_MAX:
             lines.append([])
             size = 0
@@ -56,26 +72,28 @@ def show_ops(request: TxnRequest, response: TxnResponse | None, *, has_failed: b
     return [f',"part":{at + 1},"parts":{len(lines)},"ops":[{",".join(ops)}]' for at, ops in enumerate(lines)]
 
 
-def _list_ops(request: TxnRequest, response: TxnResponse | None, has_failed: bool) -> list[str]:
+def _list_ops(request: TxnRequest, response: TxnResponse | None, has_failed: bool) -> Iterator[str]:
+    """Yield the text of each operation; an empty one for those that are not shown."""
     if has_failed:
         for items in (request.compare, request.success, request.failure):
             del items[FAILED_OPS_MAX + 1 :]
-    texts: list[str] = []
-    seen = 0
+    seen, ops_max = 0, FAILED_OPS_MAX if has_failed else NO_LIMIT
+    has_more = False
     try:
         pending = _level(read_request(request), response)
         while pending:
-            if has_failed and seen == FAILED_OPS_MAX:
-                return [*texts, '{"op":"more"}']
+            if seen == ops_max or len(pending) > 6 * ops_max:  # the lists of two full levels
+                raise TooManyOps
             seen += 1
             op, done = pending.pop()
             if op.kind == TXN:
-                pending += _level(read_nested(op.request), None if done is None else TxnResponse.FromString(done))
-            elif op.kind != NOTHING:
-                texts.append(_show(op, done))
-    except EtcdError:
-        pass  # the rest is no transaction, and the call has failed for that reason
-    return texts
+                nested = read_nested(op.request, ops_max)
+                pending += _level(nested, None if done is None else TxnResponse.FromString(done))
+            yield "" if op.kind == TXN or op.kind == NOTHING else _show(op, done)
+    except EtcdError as error:  # or the rest is no transaction, and the call has failed for that reason
+        has_more = isinstance(error, TooManyOps)
+    if has_more:
+        yield '{"op":"more"}'
 
 
 def _level(plan: TxnPlan, response: TxnResponse | None) -> list[tuple[Op, Any]]:
