@@ -6,11 +6,26 @@ import asyncio
 import contextvars
 import logging
 import socket
+import threading
 
 import pytest
 
-from etcdkit import AsyncClient, Client, Compacted, Conflict, LeaseLost, LeaseNotFound, Unreachable, delete, put
+from etcdkit import (
+    AsyncClient,
+    Client,
+    Compacted,
+    Conflict,
+    LeaseLost,
+    LeaseNotFound,
+    Unreachable,
+    delete,
+    exists,
+    mod,
+    put,
+    value,
+)
 from etcdkit.client.rpc import method
+from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
 from tests.client_halves import (
     HALVES,
@@ -26,6 +41,7 @@ from tests.client_halves import (
     until_count,
 )
 from tests.clients.machine import go_etcd
+from tests.clients.waiting import wait_until
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
@@ -241,7 +257,105 @@ async def test_a_waiter_whose_place_was_deleted_gets_no_slot(client):
             await waiting
 
 
+@in_loop
+async def test_other_keys_below_the_name_are_no_holders(client, other):
+    lease = other.grant_lease(TTL)
+    for number in range(12):  # more than two pages, before and after the holder
+        other.put(f"it/{number:x}", "plain", lease=lease if number % 2 else 0)
+    assert await done(client.election("it").leader()) is None
+    async with block(client.election("it").campaign("first", ttl=TTL, timeout=PATIENCE_SECONDS)):
+        for number in range(12):
+            other.put(f"it/later{number}", "plain")
+        leader = await done(client.election("it").leader())
+        assert leader.text == "first" and await acquire(client.lock("it"), blocking=False) is False
+        async with block(client.semaphore("it", 2, timeout=PATIENCE_SECONDS)):
+            assert await acquire(client.semaphore("it", 2), blocking=False) is False
+    other.put("it/694d7b1c2a3f0e01", "a holder")
+    other.put("it/694d7b1c2a3f0e01", "that was overwritten without its lease")
+    assert await acquire(client.lock("it"), blocking=False) is False
+
+
+@in_loop
+async def test_a_follower_learns_that_nobody_leads(client, other):
+    leaders = client.election("it").follow()
+
+    async def following():
+        leader = await anext(leaders) if isinstance(client, AsyncClient) else next(leaders)
+        return leader and leader.text
+
+    assert await following() is None
+    other.put("it/port", "no candidate")
+    with other.election("it").campaign("a", ttl=TTL) as leadership:
+        leadership.proclaim("b")
+    assert [await following() for _ in range(3)] == ["a", "b", None]
+    await done(leaders.aclose() if isinstance(client, AsyncClient) else leaders.close())
+
+
+@pytest.mark.parametrize("half", [AsyncClient])
+@in_loop
+async def test_a_slot_that_another_task_has_acquired_for_the_caller(client):
+    semaphore = client.semaphore("slots", 2, ttl=TTL)
+    assert await asyncio.create_task(semaphore.acquire()) and not semaphore.lost.is_set()
+    await semaphore.release()
+
+
 # -- updates
+
+
+@in_loop
+async def test_updates_and_transactions_can_be_fenced(client):
+    async with block(client.lock("job", ttl=TTL)) as lock:
+        await done(client.update("a", lambda old: "1", when=lock.is_held))
+        await done(client.transact(lambda stm: stm.put("b", "1"), when=lock.is_held))
+    for when, error in ((lock.is_held, LeaseLost), (exists("none"), Conflict)):
+        with pytest.raises(error, match="nothing was written"):
+            await done(client.update("a", lambda old: "2", when=when))
+        for work in (lambda stm: stm.put("b", "2"), lambda stm: stm.get("b")):
+            with pytest.raises(error, match="nothing was written"):
+                await done(client.transact(work, when=when))
+    assert (await text(client, "a"), await text(client, "b")) == ("1", "1")
+
+
+@in_loop
+async def test_a_key_that_a_transaction_has_read_keeps_its_lease(client, other, half):
+    lease = other.grant_lease(TTL)
+    for key in "abc":
+        other.put(key, "1", lease=lease)
+
+    async def work(stm):
+        await done(stm.get("a")), await done(stm.get("b"))
+        stm.put("a", "2"), stm.put("b", "2", lease=0), stm.put("c", "2")
+
+    await done(client.transact(as_function(half, work)))
+    assert [found.lease for found in other.scan()] == [lease, 0, 0]
+
+
+def test_a_wrong_type_is_refused_and_nothing_is_written(other):
+    revision = other.put("a", "1")
+    with other.mirror("") as mirror:
+        for call in (
+            lambda: other.put("a", None),
+            lambda: other.put_new("b", None),
+            lambda: other.replace(other.get("a"), None),
+            lambda: other.replace(other.get("none"), "1"),
+            lambda: other.put("a", "1", lease=True),
+            lambda: other.queue("q").put(None),
+            lambda: other.register("a", None),
+            lambda: other.election("e").campaign(None),
+            lambda: other.lease(None),
+            lambda: other.grant_lease(None),
+            lambda: other.watch("a", since=True),
+            lambda: other.txn().when(put("a", "2")),
+            lambda: other.txn().then(exists("a")),
+            lambda: bool(other.txn().then(put("a", "2"))),
+            lambda: put("a", None),
+            lambda: value("a") == 1,
+            lambda: mod("a") == "1",
+            lambda: mirror.wait(other.delete("none")),
+        ):
+            with pytest.raises(TypeError):
+                call()
+    assert [(found.name, found.mod_revision) for found in other.scan()] == [("a", revision)]
 
 
 @in_loop
@@ -348,6 +462,24 @@ def test_the_synchronous_client_refuses_a_coroutine_function(other):
 # -- leases and registrations
 
 
+def test_the_id_of_a_lease_before_its_block_can_be_read_but_not_used(other):
+    lease = other.lease(TTL)
+    assert lease.id == 0
+    with pytest.raises(RuntimeError, match="has not begun"):
+        other.put("a", "1", lease=lease.id)
+
+
+@in_loop
+async def test_a_registration_comes_back_with_its_new_value(client, other):
+    async with block(client.register("web/a", "old", ttl=TTL)) as registration:
+        await done(registration.update("new"))
+        assert other.get("web/a").text == "new"
+        other.revoke_lease(other.get("web/a").lease)
+        await done(registration.update("newest"))
+        await until(lambda: [found.text for found in other.scan()] == ["newest"])
+    assert other.count() == 0
+
+
 @in_loop
 async def test_a_lease_without_a_block(client):
     lease = await done(client.grant_lease(TTL))
@@ -417,6 +549,56 @@ async def test_jobs_are_taken_in_order_while_others_are_held(client):
     for job in held:
         await leave(job)
     assert await done(client.count()) == 0
+
+
+@in_loop
+async def test_a_queue_leaves_other_keys_alone(client, other):
+    other.txn().then(*(put(f"it/jobs/0-{number}", "plain") for number in range(40))).commit()
+    other.queue("it/jobs").put("of another queue")
+    queue = client.queue("it", ttl=TTL)
+    await done(queue.put("own"))
+    other.put("it/jobs/00", "plain")
+    assert await done(queue.count()) == 1 and await take(queue) == "own"
+    with pytest.raises(TimeoutError):
+        await take(queue, timeout=0)
+    assert other.count() == 42
+
+
+@in_loop
+async def test_a_job_that_is_given_back_is_the_next_one(client):
+    queue = client.queue("jobs", ttl=TTL)
+    for name in "ab":
+        await done(queue.put(name))
+    async with block(queue.take()) as job:
+        await done(job.give_back())
+        with pytest.raises(LeaseLost):
+            await done(job.finish())
+    assert [await take(queue), await take(queue)] == ["a", "b"]
+
+
+def test_the_steps_of_a_job_and_of_a_lock_may_be_carried_out_twice(other, monkeypatch):
+    """As after a lost answer, or beside a slow member."""
+    queue, call = other.queue("jobs", ttl=TTL), other.call
+    queue.put("a"), queue.put("b")
+
+    def twice(target, request, **options):
+        if target is IDEMPOTENT_TXN:
+            call(target, request, **options)
+        return call(target, request, **options)
+
+    monkeypatch.setattr(other, "call", twice)
+    with queue.take() as job, other.lock("lock", ttl=TTL) as lock:
+        assert (job.text, other.count("jobs/taken/")) == ("a", 1)
+        assert other.txn().when(job.is_held, lock.is_held).commit()
+    assert [found.text for found in other.scan()] == ["b"]
+
+
+def test_jobs_are_taken_where_transactions_must_be_small():
+    with EtcdServer(flags=["--max-txn-ops=5"]) as server, Client(server.endpoint, timeout=PATIENCE_SECONDS) as client:
+        for number in range(9):
+            client.queue("jobs").put(str(number))
+        with client.queue("jobs").take() as job:
+            assert job.text == "0"
 
 
 @in_loop
@@ -584,6 +766,29 @@ async def test_a_mirror_waits_for_a_revision_of_other_keys(client):
             assert mirror.revision >= revision and ("a" in mirror) == (await text(client, "c/a") == "1")
         with pytest.raises(TimeoutError, match="is at revision"):
             await done(mirror.wait(revision + 1_000_000, 0.1))
+
+
+@in_loop
+async def test_a_mirror_waits_for_a_deletion(client):
+    await done(client.put("c/a", "1"))
+    async with block(client.mirror("c/")) as mirror:
+        assert mirror[b"a"].text == "1"
+        await done(mirror.wait(await done(client.remove("c/a")), PATIENCE_SECONDS))
+        assert "a" not in mirror
+
+
+def test_a_mirror_tells_that_on_change_holds_it_up(other, monkeypatch):
+    monkeypatch.setattr("etcdkit.client.sync.mirror.STALE_SECONDS", 0.2)
+    monkeypatch.setattr("etcdkit.client.sync.mirror.PROBE_INTERVAL_SECONDS", 0.05)
+    is_inside, may_return = threading.Event(), threading.Event()
+    with other.mirror("c/", on_change=lambda events: (is_inside.set(), may_return.wait())) as mirror:
+        other.put("c/a", "1")
+        assert is_inside.wait(PATIENCE_SECONDS)
+        other.put("c/a", "2"), other.put("elsewhere", "")
+        wait_until("it says so", lambda: "on_change is slow" in str(mirror.error))
+        may_return.set()
+        wait_until("it is current", lambda: mirror.error is None)
+        assert mirror["a"].text == "2"
 
 
 # -- with a member of its own

@@ -290,7 +290,7 @@ class AsyncClient:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
         ```python
-        async def swap(stm):
+        async def swap(stm: AsyncStm) -> None:
             a, b = await stm.get("a"), await stm.get("b")
             stm.put("a", b.value if b else "")
             stm.put("b", a.value if a else "")

@@ -51,6 +51,9 @@ if TYPE_CHECKING:
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
 LOGIN_PATIENCE_FACTOR: Final = 2
+# After a restore, Go's etcd lets each call wait until its log has reached the index in the token, maybe for ever. So a
+# token is replaced after an outage of all members, and after a timeout if no call has been answered for so long.
+UNANSWERED_SECONDS: Final = 10.0
 
 Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
@@ -72,6 +75,7 @@ class AsyncLogin:
 
     def __init__(self, token: bytes | None) -> None:
         self.token = token
+        self.answered_at = monotonic()  # of the last call that a member has answered
 
     async def renew(self, client: AsyncRpcClient, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
@@ -123,7 +127,6 @@ class AsyncRpcClient:
         self._report = report
         self.patience_seconds = patience_seconds
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token)
-        self._accepted: bytes | None = None  # the token of the last answer since the last new connection
         self._streams: WeakKeyDictionary[ClientStream, tuple[AsyncConnection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
@@ -180,8 +183,7 @@ class AsyncRpcClient:
         """
         if self._user and renews_token:
             self._login.token = None
-        token = await self._current_token(deadline)
-        connection = await self.connected(deadline)
+        connection, token = await self._prepare(deadline)
         stream = await connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
         self._streams[stream] = connection, token
         return stream
@@ -261,14 +263,12 @@ class AsyncRpcClient:
             self._doubt_token(token, error)
         log_retry(path, error)
 
-    def note_accepted(self, stream: ClientStream) -> None:
-        """The member has accepted the token of a stream."""
-        self._accepted = self._streams[stream][1]
+    def note_answer(self) -> None:
+        self._login.answered_at = monotonic()
 
     def _doubt_token(self, token: bytes, error: EtcdError) -> None:
         """Forget a token that was refused, unless another caller has replaced it already."""
-        # Go's etcd lets a call wait until its log has the index in the token. After a restore that may take for ever.
-        is_suspect = error.code == DEADLINE_EXCEEDED and token not in (b"", self._accepted)
+        is_suspect = error.code == DEADLINE_EXCEEDED and monotonic() > self._login.answered_at + UNANSWERED_SECONDS
         if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
             self._login.token = None
 
@@ -282,11 +282,8 @@ class AsyncRpcClient:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
         is_login = target is method.AUTH_AUTHENTICATE
-        token = b"" if is_login else self._login.token
         try:
-            if token is None:
-                token = await self._current_token(deadline)
-            connection = await self.connected(deadline)
+            connection, token = (await self.connected(deadline), b"") if is_login else await self._prepare(deadline)
         except EtcdError as error:
             error.is_unsent = True
             raise
@@ -311,23 +308,28 @@ class AsyncRpcClient:
 
             read = AsyncHedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
             try:
-                return await read.finish(connection, call)
+                answer = await read.finish(connection, call)
             except EtcdError as error:
                 self._doubt_token(token, error)
                 raise
-        self.health.note_success(connection.place)
-        self._accepted = token
+        else:
+            self.health.note_success(connection.place)
+        self._login.answered_at = monotonic()
         return answer
 
-    async def _current_token(self, deadline: float | None) -> bytes:
-        while (token := self._login.token) is None:
-            await self._login.renew(self, deadline)
-        return token
+    async def _prepare(self, deadline: float | None) -> tuple[AsyncConnection, bytes]:
+        """Return the connection and the token for one attempt."""
+        while True:
+            if self._login.token is None:
+                await self._login.renew(self, deadline)
+            connection = await self.connected(deadline)
+            if (token := self._login.token) is not None:
+                return connection, token
 
     async def connected(self, deadline: float | None) -> AsyncConnection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
-        rounds = 0
+        rounds, token = 0, self._login.token
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
             ready = self.pool.find_ready(at)
@@ -336,7 +338,8 @@ class AsyncRpcClient:
             found = await self.pool.dial(at, deadline)
             if isinstance(found, AsyncConnection):
                 self.health.note_connected(found.place)
-                self._accepted = None
+                if rounds and self._user and token and token == self._login.token:
+                    self._login.token = None  # see UNANSWERED_SECONDS
                 return found
             last_error = found or last_error
             await self.pool.pause(retry.reconnect_seconds(rounds), deadline)

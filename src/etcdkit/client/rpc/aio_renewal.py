@@ -86,5 +86,4 @@ class AsyncRenewal:
             raise EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED) from None
         if message is None:
             raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
-        self._client.note_accepted(stream)
         return rpc.LeaseKeepAliveResponse.FromString(message)

@@ -86,8 +86,7 @@ class AsyncWatcher:
                 raise errors.client_error(error) from None
             await asyncio.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
-        if response.created and not response.canceled:
-            self._client.note_accepted(stream)
+        self._client.note_answer()
         return self._state.take(response)
 
     async def request_progress(self) -> None:

@@ -52,6 +52,9 @@ if TYPE_CHECKING:
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
 LOGIN_PATIENCE_FACTOR: Final = 2
+# After a restore, Go's etcd lets each call wait until its log has reached the index in the token, maybe for ever. So a
+# token is replaced after an outage of all members, and after a timeout if no call has been answered for so long.
+UNANSWERED_SECONDS: Final = 10.0
 
 Report = Callable[[int, EtcdError], None]
 _VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
@@ -73,6 +76,7 @@ class Login:
 
     def __init__(self, token: bytes | None) -> None:
         self.token = token
+        self.answered_at = monotonic()  # of the last call that a member has answered
 
     def renew(self, client: RpcClient, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
@@ -124,7 +128,6 @@ class RpcClient:
         self._report = report
         self.patience_seconds = patience_seconds
         self._login = (login or Login(None)) if user else Login(token)
-        self._accepted: bytes | None = None  # the token of the last answer since the last new connection
         self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
@@ -181,8 +184,7 @@ class RpcClient:
         """
         if self._user and renews_token:
             self._login.token = None
-        token = self._current_token(deadline)
-        connection = self.connected(deadline)
+        connection, token = self._prepare(deadline)
         stream = connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
         self._streams[stream] = connection, token
         return stream
@@ -262,14 +264,12 @@ class RpcClient:
             self._doubt_token(token, error)
         log_retry(path, error)
 
-    def note_accepted(self, stream: BlockingStream) -> None:
-        """The member has accepted the token of a stream."""
-        self._accepted = self._streams[stream][1]
+    def note_answer(self) -> None:
+        self._login.answered_at = monotonic()
 
     def _doubt_token(self, token: bytes, error: EtcdError) -> None:
         """Forget a token that was refused, unless another caller has replaced it already."""
-        # Go's etcd lets a call wait until its log has the index in the token. After a restore that may take for ever.
-        is_suspect = error.code == DEADLINE_EXCEEDED and token not in (b"", self._accepted)
+        is_suspect = error.code == DEADLINE_EXCEEDED and monotonic() > self._login.answered_at + UNANSWERED_SECONDS
         if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
             self._login.token = None
 
@@ -283,11 +283,8 @@ class RpcClient:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
         is_login = target is method.AUTH_AUTHENTICATE
-        token = b"" if is_login else self._login.token
         try:
-            if token is None:
-                token = self._current_token(deadline)
-            connection = self.connected(deadline)
+            connection, token = (self.connected(deadline), b"") if is_login else self._prepare(deadline)
         except EtcdError as error:
             error.is_unsent = True
             raise
@@ -312,23 +309,28 @@ class RpcClient:
 
             read = HedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
             try:
-                return read.finish(connection, call)
+                answer = read.finish(connection, call)
             except EtcdError as error:
                 self._doubt_token(token, error)
                 raise
-        self.health.note_success(connection.place)
-        self._accepted = token
+        else:
+            self.health.note_success(connection.place)
+        self._login.answered_at = monotonic()
         return answer
 
-    def _current_token(self, deadline: float | None) -> bytes:
-        while (token := self._login.token) is None:
-            self._login.renew(self, deadline)
-        return token
+    def _prepare(self, deadline: float | None) -> tuple[Connection, bytes]:
+        """Return the connection and the token for one attempt."""
+        while True:
+            if self._login.token is None:
+                self._login.renew(self, deadline)
+            connection = self.connected(deadline)
+            if (token := self._login.token) is not None:
+                return connection, token
 
     def connected(self, deadline: float | None) -> Connection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
-        rounds = 0
+        rounds, token = 0, self._login.token
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
             ready = self.pool.find_ready(at)
@@ -337,7 +339,8 @@ class RpcClient:
             found = self.pool.dial(at, deadline)
             if isinstance(found, Connection):
                 self.health.note_connected(found.place)
-                self._accepted = None
+                if rounds and self._user and token and token == self._login.token:
+                    self._login.token = None  # see UNANSWERED_SECONDS
                 return found
             last_error = found or last_error
             self.pool.pause(retry.reconnect_seconds(rounds), deadline)

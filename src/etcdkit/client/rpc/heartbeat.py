@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from etcdkit.transport.grpc.blocking import BlockingCall, BlockingStream
 
 HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
+# How long a member may take to confirm the watch.
+OPENING_SECONDS: Final = 2.0
 # The three waits of the line above.
 SILENCE_SECONDS: Final = 2.0
 PROGRESS_SECONDS: Final = 0.5
@@ -36,7 +38,7 @@ class Heartbeat:
         self._client = client
         self._stream = stream
         self._state = state
-        self._due = monotonic() + state.opening_seconds
+        self._due = monotonic() + OPENING_SECONDS * state.patience_factor
         self._has_asked = False
         self._check: BlockingCall | None = None
 
@@ -66,9 +68,10 @@ class Heartbeat:
             self._stream.write(PROGRESS_REQUEST)
             return PROGRESS_SECONDS
         if check is None and has_others:
+            seconds = HEALTH_SECONDS * self._state.patience_factor
             # The deadline only ends a call that is not waited for any more.
             channel = self._client.connection_of(self._stream).channel
-            self._check = channel.begin(HEALTH_PATH, b"", monotonic() + 10 * HEALTH_SECONDS, ())
-            return HEALTH_SECONDS
+            self._check = channel.begin(HEALTH_PATH, b"", monotonic() + 10 * seconds, ())
+            return seconds
         self._has_asked = False
         return SILENCE_SECONDS

@@ -93,8 +93,7 @@ class Watcher:
                 raise errors.client_error(error) from None
             time.sleep(retry.WATCH_PAUSE_SECONDS)
             return None
-        if response.created and not response.canceled:
-            self._client.note_accepted(stream)
+        self._client.note_answer()
         return self._state.take(response)
 
     def request_progress(self) -> None:

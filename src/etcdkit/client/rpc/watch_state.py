@@ -23,9 +23,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
 # The watch id in the answer to it.
 WHOLE_STREAM: Final = -1
-# How long a member may take to confirm a supervised watch. The time doubles with each stream that was not confirmed.
-OPENING_SECONDS_FIRST: Final = 2.0
-OPENING_SECONDS_MAX: Final = 60.0
+PATIENCE_FACTOR_MAX: Final = 32
 
 
 class WatchState:
@@ -41,7 +39,8 @@ class WatchState:
         self.is_open = False  # the present stream is confirmed
         self.is_supervised = False
         self.resumes = True  # otherwise the loss of a confirmed stream is an error
-        self.opening_seconds = OPENING_SECONDS_FIRST
+        # Doubles with each stream that was given up for its silence: a slow member, or a slow link, gets its time.
+        self.patience_factor = 1
         self.header = rpc.ResponseHeader()  # of the newest response of a supervised watch
         self.doubted: rpc.ResponseHeader | None = None  # the newest one before a stream that may have another history
         self._progress = 0  # the revision in the last response, if that was an answer to a progress request
@@ -58,8 +57,8 @@ class WatchState:
     def note_loss(self, error: EtcdError, *, had_stream: bool, endpoints: int) -> bool:
         """A stream has failed, or could not be opened. Return whether another one may succeed."""
         is_silent = had_stream and error.code == DEADLINE_EXCEEDED
-        if is_silent and not self.is_open:
-            self.opening_seconds = min(2 * self.opening_seconds, OPENING_SECONDS_MAX)
+        if is_silent:
+            self.patience_factor = min(2 * self.patience_factor, PATIENCE_FACTOR_MAX)
         self.is_open, self._progress = False, 0
         self._refusals += retry.is_stale_token(error)
         return is_silent or retry.may_resume(error, failures=self._refusals, endpoints=endpoints)
@@ -88,11 +87,11 @@ class WatchState:
             return response
         if response.created:
             self.is_created = self.is_open = True
-            self.opening_seconds = OPENING_SECONDS_FIRST
             if self.next_revision == 0:
                 self.next_revision = response.header.revision + 1
             return response if self.is_supervised and self._maybe_doubt(response.header) else None
         if self.is_supervised:
+            self.patience_factor = 1
             self.header = response.header if response.header.revision >= self.header.revision else self.header
             earlier, self._progress = self._progress, 0
             if response.watch_id == WHOLE_STREAM and not response.events:

@@ -277,7 +277,7 @@ class Client:
         """Run a function that reads and writes any keys as one transaction; return its result.
 
         ```python
-        def swap(stm):
+        def swap(stm: Stm) -> None:
             a, b = stm.get("a"), stm.get("b")
             stm.put("a", b.value if b else "")
             stm.put("b", a.value if a else "")

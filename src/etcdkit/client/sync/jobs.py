@@ -174,11 +174,11 @@ class Job(Hold):
         job = self._jobs + self._id
         removal = rpc.DeleteRangeRequest(key=job), rpc.DeleteRangeRequest(key=self._key)
         request = txn_request([self.is_held.build(self._client.space)], removal, [range_request(job, count_only=True)])
-        self._deletes_key = True
+        was_lost, self._deletes_key = self.lost.is_set(), True
         answer = self._client.call(IDEMPOTENT_TXN, request)
         # If the job is gone while the lease lives, an earlier attempt of this call has removed it.
         if not answer.succeeded and (
-            answer.responses[0].response_range.count or self._client.lease_time_left(self._lease) is None
+            was_lost or answer.responses[0].response_range.count or self._client.lease_time_left(self._lease) is None
         ):
             raise LeaseLost(GIVEN_BACK_TEXT)
         self._is_finished = True

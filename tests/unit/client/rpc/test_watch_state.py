@@ -62,3 +62,28 @@ def test_a_refusal_is_shown_and_ends_the_watch() -> None:
     assert cancel_text(refused) == "mvcc: watcher range is empty"
     refused.compact_revision = 5
     assert cancel_text(refused) == "etcdserver: mvcc: required revision has been compacted"
+
+
+def supervised(revision: int) -> WatchState:
+    state = WatchState(rpc.WatchCreateRequest(key=b"a"))
+    state.supervise(resumes=True)
+    state.take(rpc.WatchResponse(created=True, header={"revision": revision, "cluster_id": 1}))
+    return state
+
+
+def test_an_answer_to_a_progress_request_counts_only_after_the_next_one() -> None:
+    """Older members may send it ahead of events."""
+    state = supervised(5)
+    early = rpc.WatchResponse(watch_id=-1, header={"revision": 9})
+    places = []
+    for response in (early, rpc.WatchResponse(events=[{"kv": {"mod_revision": 7}}]), early, early):
+        state.take(response)
+        places.append(state.next_revision)
+    assert places == [6, 8, 8, 10]
+
+
+def test_a_new_stream_is_doubted_if_it_is_behind_or_of_another_cluster() -> None:
+    for revision, cluster, is_doubted in ((5, 1, False), (4, 1, True), (9, 2, True), (0, 0, False)):
+        state = supervised(5)
+        state.take(rpc.WatchResponse(created=True, header={"revision": revision, "cluster_id": cluster}))
+        assert (state.doubted is not None) == is_doubted

@@ -1,0 +1,207 @@
+"""Waits of both clients with a password, in an outage, beside a member that hangs, and after a restore.
+
+Leases are long, and most clients have no timeout: a wait that misses its reason to go on never ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+import urllib.request
+
+import pytest
+
+from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, Restored, Unreachable
+from etcdkit.testing import EtcdCluster, EtcdServer
+from tests.client_halves import HALVES, beside, block, done, enter, leave, until, until_count
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import reference_binary
+
+pytestmark = pytest.mark.slow
+
+TTL = 600
+ROOT = {"user": "root", "password": "secret"}
+
+
+@pytest.fixture(params=HALVES)
+def half(request):
+    return HALVES[request.param]
+
+
+def metric(member, pattern):
+    with urllib.request.urlopen(f"http://{member.endpoint}/metrics") as answer:
+        return sum(map(float, re.findall(rf"^{pattern} (\S+)$", answer.read().decode(), re.MULTILINE)))
+
+
+def logins(server):
+    return metric(server, 'grpc_server_started_total{.*"Authenticate".*')
+
+
+def watchers(member):
+    return metric(member, "etcd_debugging_mvcc_watcher_total")
+
+
+def run(scenario, client):
+    async def whole():
+        try:
+            await asyncio.wait_for(scenario(client), PATIENCE_SECONDS)
+        finally:
+            await done(client.close())
+
+    asyncio.run(whole())
+
+
+async def take(client):
+    async with block(client.queue("jobs", ttl=TTL).take()) as job:
+        return job.text
+
+
+async def pass_lock(client):
+    async with block(client.lock("lock", ttl=TTL)):
+        return True
+
+
+def test_one_login_serves_all_and_outlasts_callers_that_give_up(half):
+    async def scenario(client):
+        await done(client.rpc.connected(None))
+        with pytest.raises(NotSent):
+            await done(client.count(timeout=0.01))
+        await until(lambda: client._login.token is not None)
+        async with block(client.watch("a")), block(client.lease(TTL)) as lease:
+            await done(client.renew_lease(lease))
+            await asyncio.gather(*(beside(client, pass_lock(client)) for _ in range(3)))
+        assert logins(server) - before == 1
+
+    with EtcdServer(root_password="secret", flags=["--bcrypt-cost=12"]) as server:
+        before = logins(server)
+        run(scenario, half(server.endpoint, timeout=None, **ROOT))
+
+
+@pytest.mark.parametrize("program", ["ours", "real"])
+def test_a_watch_whose_token_is_void_logs_in_again(half, program):
+    async def scenario(client):
+        await done(client.auth.change_password("root", "secret"))
+        before = logins(server)
+        async with block(client.watch("a")) as changes:
+            await done(client.put("a", "1"))
+            assert (await done(changes.read())).kv.text == "1"
+        assert logins(server) - before == 1
+
+    executable = "" if program == "ours" else str(reference_binary("etcd"))
+    with EtcdServer(executable=executable, root_password="secret") as server:
+        run(scenario, half(server.endpoint, timeout=None, **ROOT))
+
+
+def test_a_timeout_holds_in_an_outage_and_the_place_is_removed_later(half):
+    async def scenario(client):
+        async def acquire():
+            return await done(client.lock("lock", ttl=TTL).acquire(timeout=3))
+
+        async with block(client.lock("lock", ttl=TTL)):
+            waiting, began_at = beside(client, acquire()), time.monotonic()
+            await until(lambda: watchers(server) == 2 or waiting.done())
+            server.pause()
+            assert await waiting is False
+            with pytest.raises(Unreachable):
+                await enter(client.queue("jobs").take(timeout=0))
+            assert time.monotonic() - began_at < TTL / 10
+            server.resume()
+            await until_count(client, "lock/", 1)
+
+    with EtcdServer() as server:
+        run(scenario, half(server.endpoint, timeout=None))
+
+
+def test_a_write_that_was_sent_is_told_from_one_that_was_not(half):
+    async def scenario(client):
+        await done(client.count())
+        server.pause()
+        with pytest.raises(OutcomeUnknown, match="may have been carried out"):
+            await done(client.put("a", "1", timeout=0.5))
+        server.kill()
+        for call in (client.put, lambda key, text, timeout: client.update(key, str, timeout=timeout)):
+            with pytest.raises(NotSent):
+                await done(client.get("a", timeout=0.2))
+            with pytest.raises(NotSent):
+                await done(call("a", "1", timeout=0.2))
+
+    with EtcdServer() as server:
+        run(scenario, half(server.endpoint, timeout=None))
+
+
+def test_all_go_on_beside_a_member_that_hangs(half, monkeypatch):
+    """Without pings, and with all streams and connections at that member."""
+    monkeypatch.setattr("etcdkit.client.options.PING_SECONDS", 1e6)
+
+    async def scenario(client):
+        with Client([member.endpoint for member in others], timeout=PATIENCE_SECONDS) as other:
+            holder = other.lock("lock", ttl=TTL).__enter__()
+            other.queue("held").put("job")
+            with monkeypatch.context() as patch:
+                patch.setattr("etcdkit.client.rpc.health.Health.stagger_seconds", lambda *_: PATIENCE_SECONDS)
+                patch.setattr("etcdkit.client.rpc.rotation.Rotation.next", lambda *_: 0)
+                job = await enter(client.queue("held", ttl=TTL).take())
+                changes, mirror = await enter(client.watch("c/a")), await enter(client.mirror("c/"))
+                waiting = [beside(client, wait(client)) for wait in (take, pass_lock)]
+                await until(lambda: watchers(hung) == 5)
+                hung.pause()
+            other.put("c/a", "new")
+            other.queue("jobs").put("new")
+            holder.release()
+            await leave(job)
+            assert other.count("held/") == 0
+            assert (await done(changes.read())).kv.text == "new"
+            assert await asyncio.gather(*waiting) == ["new", True]
+            await until(lambda: "a" in mirror and mirror.error is None)
+            await leave(mirror)
+
+    with EtcdCluster() as cluster:
+        leader = cluster.leader()
+        hung, *others = sorted(cluster.members, key=lambda member: member is leader)
+        run(scenario, half([member.endpoint for member in (hung, *others)], timeout=None))
+
+
+def test_waits_read_again_and_a_watch_raises_if_the_cluster_goes_back(half):
+    async def scenario(client):
+        for _ in range(20):
+            await done(client.put("other", ""))
+        async with block(client.watch("a")) as changes:
+            waiting = beside(client, take(client))
+            await until(lambda: watchers(server) == 2)
+            server.member.clear()
+            server.start()
+            with Client(server.endpoint, timeout=PATIENCE_SECONDS) as other:
+                other.queue("jobs").put("new")
+            assert await waiting == "new"
+            for _ in range(2):
+                with pytest.raises(Restored):
+                    await done(changes.read())
+
+    with EtcdServer() as server:
+        run(scenario, half(server.endpoint, timeout=None))
+
+
+def test_a_quiet_watch_survives_a_compaction_and_a_restart(half, monkeypatch):
+    module = "aio_heartbeat" if half is AsyncClient else "heartbeat"
+    monkeypatch.setattr(f"etcdkit.client.rpc.{module}.SILENCE_SECONDS", 0.05)
+
+    async def scenario(client):
+        async def has_followed():
+            with pytest.raises(TimeoutError):
+                await done(changes.read(0.1))
+            return changes.revision == revision
+
+        async with block(client.watch("a")) as changes:
+            for _ in range(3):
+                revision = await done(client.put("other", ""))
+            await done(client.maintenance.compact(revision, physical=True))
+            await until(has_followed)
+            server.kill()
+            server.start()
+            with Client(server.endpoint, timeout=PATIENCE_SECONDS) as other:
+                other.put("a", "1")
+            assert (await done(changes.read())).kv.text == "1"
+
+    with EtcdServer() as server:
+        run(scenario, half(server.endpoint, timeout=None))
