@@ -1,4 +1,6 @@
-"""Both Python clients while members are killed, paused and cut off: ours and Go's, with and without TLS.
+"""Both Python clients while members are killed, paused, cut off and restored: ours and Go's, plain or secured.
+
+"Secured" is with TLS, and with a password at etcd's own bcrypt cost.
 
     watches        each sees every write, once and in order
     locks          two holders at a time only if one of them was told that it had lost the lock; their tokens grow
@@ -8,6 +10,8 @@
     queues         every job is taken at least once, and finished exactly once
     registrations  come back; in a long campaign, on a machine that is not busy, within a TTL
     mirrors        show whole transactions only, and in the end what the cluster has
+    waiters        go on within GO_ON_SECONDS of each fault, while it lasts; after a restore, plain watches raise
+    cost           a job needs no login, and few log entries, with 1 and with 40 workers
 
 `make client-campaign ROUNDS=50` troubles them more often, with more versions of Go's etcd.
 """
@@ -17,20 +21,27 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import re
+import ssl
+import subprocess
 import threading
 import time
+import urllib.request
 from collections import Counter
 from contextlib import contextmanager, suppress
 from itertools import count
+from pathlib import Path
 from typing import Final
 
 import pytest
 
-from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, put
-from etcdkit.testing import EtcdCluster
+from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
+from etcdkit.testing import EtcdCluster, EtcdServer
+from etcdkit.testing.member import describe
 from tests.client_halves import block, done
 from tests.clients.machine import go_etcd
 from tests.clients.waiting import wait_until
+from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
@@ -43,6 +54,16 @@ SLOTS: Final = 2
 # Between two rounds of a worker: it bounds the load.
 REST_SECONDS: Final = 0.1
 KILL, PAUSE, CUT = range(3)
+# It includes an election, or a restart. The short campaign must also pass on a machine that is busy.
+GO_ON_SECONDS: Final = 15 if IS_LONG else 120
+SECURED: Final = {"tls": True, "root_password": "secret", "flags": ["--bcrypt-cost=10"]}
+# Put, grant, claim, removal and revocation are 5. Each claim that comes too late adds 3.
+ENTRIES_PER_JOB_MAX: Final = 12
+
+
+def connect(half, served, endpoints=(), **settings):
+    target = served.target
+    return half(endpoints or target.endpoints, ca=target.ca, user=target.user, password=target.password, **settings)
 
 
 def number(found):
@@ -215,15 +236,117 @@ class Follower(threading.Thread):
         super().__init__(daemon=True)
         self._client = client
         self.seen = []
+        self.is_restored = False
         self.start()
 
     def run(self):
         with self._client.watch("log", since=1) as events:
-            for event in events:
-                self.seen.append((event.kv.mod_revision, event.kv.text))
+            try:
+                for event in events:
+                    self.seen.append((event.kv.mod_revision, event.kv.text))
+            except Restored:
+                self.is_restored = True
 
     def wait_revision(self, revision):
         wait_until("the watch has seen the last write", lambda: self.seen and self.seen[-1][0] >= revision)
+
+
+class Waiters:
+    """Of both halves: an idle worker, a waiter for a lock, an observer and a mirror. They wait without a timeout."""
+
+    def __init__(self, cluster, judge):
+        self._cluster = cluster
+        self._gate = judge.lock("gate", ttl=600)
+        self._gate.acquire()
+        self._is_over = False
+        self._rounds = count()
+        self._seen = {}
+        self.seconds = []
+        self._clients = [connect(half, cluster) for half in (Client, AsyncClient)]
+        self._threads = [
+            threading.Thread(target=asyncio.run, args=(self._repeat(wait, client),), daemon=True)
+            for wait in (self._work, self._pass_gate, self._observe, self._mirror)
+            for client in self._clients
+        ]
+        for thread in self._threads:
+            thread.start()
+
+    async def _repeat(self, wait, client):
+        name = wait.__name__, type(client).__name__
+        self._seen[name] = set()
+        while not self._is_over:
+            with suppress(EtcdError):
+                await wait(client, lambda text: self._seen[name].add(text) or self._is_over)
+            await asyncio.sleep(REST_SECONDS)
+        if isinstance(client, AsyncClient):
+            await client.close()
+
+    async def _work(self, client, tell):
+        async with block(client.queue(f"idle/{type(client).__name__}", ttl=TTL).take()) as job:
+            tell(job.text)
+
+    async def _pass_gate(self, client, tell):
+        async with block(client.lock("gate", ttl=TTL)):
+            found = await done(client.get("signal/round"))
+            tell(found and found.text)
+
+    async def _observe(self, client, tell):
+        leaders = client.election("chief").observe()
+        while not tell((await anext(leaders) if isinstance(client, AsyncClient) else next(leaders)).text):
+            pass
+
+    async def _mirror(self, client, tell):
+        async with block(client.mirror("signal/")) as mirror:
+            while not tell("round" in mirror and mirror["round"].text):
+                await asyncio.sleep(REST_SECONDS)
+
+    def check(self, without=None, *, is_last=False):
+        """Give each of them a reason to go on, through the members that work, and measure until all have."""
+        began_at, text = time.monotonic(), str(next(self._rounds))
+        self._is_over = is_last
+        endpoints = [member.endpoint for member in self._cluster.members if member is not without]
+        with connect(Client, self._cluster, endpoints, timeout=2) as client:
+            surely(lambda: client.put("signal/round", text))
+            for each in self._clients:
+                surely(lambda: client.queue(f"idle/{type(each).__name__}").put(text))  # noqa: B023
+            self._gate.release()
+            chief = client.election("chief").campaign(text, ttl=600)
+            surely(chief.acquire)
+            if is_last:
+                wait_until("all waiters end", lambda: not any(thread.is_alive() for thread in self._threads))
+            else:
+                while late := [name for name, texts in list(self._seen.items()) if text not in texts]:
+                    assert time.monotonic() < began_at + GO_ON_SECONDS, f"round {text}: {late} do not go on"
+                    time.sleep(REST_SECONDS)
+                self.seconds.append(round(time.monotonic() - began_at, 1))
+                surely(self._gate.acquire)
+            chief.release()
+
+
+def surely(call):
+    """A write may meet an election."""
+    for _ in range(100):
+        with suppress(EtcdError):
+            return call()
+        time.sleep(REST_SECONDS)
+    return call()
+
+
+def restore(cluster, program, snapshot):
+    """Replace the data of all members, without raising the revision."""
+    etcdutl = ours_binary("etcdutl") if program == "ours" else Path(find_executable(program)).with_name("etcdutl")
+    for member in cluster.members:
+        member.clear()
+    for member in cluster.members:
+        flags = {
+            "data-dir": member._data_directory,
+            "name": member.name,
+            "initial-cluster": describe(cluster.members),
+            "initial-advertise-peer-urls": member.peer_url,
+        }
+        command = [etcdutl, "snapshot", "restore", snapshot, *(f"--{name}={text}" for name, text in flags.items())]
+        subprocess.run(command, check=True, capture_output=True)
+    cluster.start()
 
 
 def find_leader(cluster, client):
@@ -240,18 +363,18 @@ def choose_member(cluster, client, rng, *, spares_leader):
     return rng.choice([member for member in cluster.members if member is not leader])
 
 
-def trouble(cluster, member, kind):
+def trouble(cluster, member, kind, waiters):
     """Let one member fail until a client that knows only this one has lost its lease."""
     harm, repair = [(member.kill, member.start), (member.pause, member.resume), (member.cut, member.heal)][kind]
-    with Client(member.endpoint, ca=cluster.target.ca, timeout=PATIENCE_SECONDS) as client, client.lease(TTL) as lease:
+    with connect(Client, cluster, member.endpoint, timeout=PATIENCE_SECONDS) as client, client.lease(TTL) as lease:
         harm()
+        waiters.check(without=member)
         assert lease.lost.wait(PATIENCE_SECONDS)
         repair()
 
 
 def start_workers(clients, cluster, shared):
-    ca = cluster.target.ca
-    both = (shared, AsyncClient(cluster.endpoints, ca=ca))
+    both = (shared, connect(AsyncClient, cluster))
     clients.start(clients.write, shared)
     clients.start(clients.produce, shared)
     for client in both:
@@ -260,7 +383,7 @@ def start_workers(clients, cluster, shared):
     # These fail with their member, in the middle of what they hold.
     for endpoint in cluster.endpoints:
         for work in (clients.lock, clients.semaphore, clients.consume):
-            clients.start(work, AsyncClient(endpoint, ca=ca))
+            clients.start(work, connect(AsyncClient, cluster, endpoint))
 
 
 def find_executable(program):
@@ -270,21 +393,24 @@ def find_executable(program):
 
 
 # A TLS handshake costs etcd 3.5.1 ("real") so much that it cannot serve these clients on a busy machine.
-SHORT: Final = ("ours plain", "ours tls", "real plain", "3.5.36 tls")
-LONG: Final = (*SHORT, "real tls", "3.5.36 plain", "3.7.4 plain", "3.7.4 tls")
+SHORT: Final = ("ours plain", "ours secured", "real plain", "3.5.36 secured")
+LONG: Final = (*SHORT, "real secured", "3.5.36 plain", "3.7.4 plain", "3.7.4 secured")
 
 
 @pytest.mark.parametrize("setting", LONG if IS_LONG else SHORT)
-def test_promises_hold_while_members_fail(setting):
-    program, tls = setting.split()[0], setting.endswith("tls")
+def test_promises_hold_while_members_fail(setting, tmp_path):
+    program, access = setting.split()[0], SECURED if setting.endswith("secured") else {}
     rng = random.Random(ROUNDS)
     clients = Clients()
     with (
-        EtcdCluster(executable=find_executable(program), tls=tls) as cluster,
+        EtcdCluster(executable=find_executable(program), **access) as cluster,
         cluster.client() as shared,
-        Client(cluster.endpoints, ca=cluster.target.ca, timeout=PATIENCE_SECONDS) as judge,
+        connect(Client, cluster, timeout=PATIENCE_SECONDS) as judge,
         judge.mirror("pair/", on_change=lambda events: clients.look_at(mirror)) as mirror,
     ):
+        judge.maintenance.save_snapshot(tmp_path / "db")
+        waiters = Waiters(cluster, judge)
+        waiters.check()
         followers = [Follower(judge) for _ in range(3)]
         start_workers(clients, cluster, shared)
         try:
@@ -292,7 +418,7 @@ def test_promises_hold_while_members_fail(setting):
                 kind = (KILL, PAUSE, CUT)[round_number % 3]
                 # A leader of Go's etcd that wakes from a pause may revoke leases that its successor has just renewed.
                 spares_leader = kind == PAUSE and program != "ours"
-                trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind)
+                trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind, waiters)
                 clients.wait_progress()
         finally:
             clients.stop()
@@ -303,13 +429,63 @@ def test_promises_hold_while_members_fail(setting):
         assert clients.away_seconds and (not IS_LONG or max(clients.away_seconds) < TTL)
         print(dict(clients.done), f"registrations were away for at most {max(clients.away_seconds):.1f} s")
 
+        restore(cluster, program, tmp_path / "db")
+        waiters.check()
+        wait_until("the watches have raised", lambda: all(follower.is_restored for follower in followers))
+        wait_until("the mirror is empty again", lambda: not mirror.snapshot() and mirror.error is None)
+        waiters.check(is_last=True)
+        print("at the start, after each fault and after the restore, waiters went on after", waiters.seconds, "s")
+
+
+@pytest.mark.parametrize("workers", [1, 40])
+@pytest.mark.parametrize("program", ["ours", "3.5.36", *(["3.7.4"] if IS_LONG else [])])
+def test_the_cost_of_a_job_does_not_grow_with_the_workers(program, workers):
+    """Each worker has a client of its own, as a process has."""
+    jobs, taken = 20, []
+
+    async def work(client):
+        while True:
+            async with block(client.queue("jobs", ttl=600).take()) as job:
+                taken.append(job.text)
+            if job.text == "end":
+                break
+        await done(client.close())
+
+    def metric(pattern):
+        context = ssl.create_default_context(cafile=server.target.ca)
+        with urllib.request.urlopen(f"https://{server.endpoint}/metrics", context=context) as answer:
+            return sum(map(float, re.findall(rf"^{pattern} (\S+)$", answer.read().decode(), re.MULTILINE)))
+
+    def cost():
+        return metric('grpc_server_started_total{.*"Authenticate".*'), judge.maintenance.status().raft_index
+
+    with (
+        EtcdServer(executable=find_executable(program), **SECURED) as server,
+        connect(Client, server, timeout=PATIENCE_SECONDS) as judge,
+    ):
+        judge.count()
+        before = cost()
+        clients = [connect((Client, AsyncClient)[n % 2], server, timeout=PATIENCE_SECONDS) for n in range(workers)]
+        threads = [threading.Thread(target=asyncio.run, args=(work(client),), daemon=True) for client in clients]
+        for thread in threads:
+            thread.start()
+        wait_until("all are idle", lambda: metric("etcd_debugging_mvcc_watcher_total") == workers)
+        idle = cost()
+        assert [idle[0] - before[0], idle[1] - before[1]] == [workers, workers], "one login each, and nothing else"
+        for number in range(jobs):
+            judge.queue("jobs").put(str(number))
+            wait_until("the job is done", lambda: not judge.count("jobs/") and not judge.rpc.lease.leases().leases)
+        logins, entries = (after - earlier for after, earlier in zip(cost(), idle, strict=True))
+        for _ in threads:
+            judge.queue("jobs").put("end")
+        wait_until("the workers end", lambda: not any(thread.is_alive() for thread in threads))
+    print(f"{workers} workers: {logins:.0f} logins, {entries / jobs:.1f} log entries for each job")
+    assert taken == [*map(str, range(jobs)), *["end"] * workers]
+    assert logins == 0 and entries / jobs <= ENTRIES_PER_JOB_MAX
+
 
 def put_surely(client, key):
-    """A write may still meet an election."""
-    for _ in range(100):
-        with suppress(EtcdError):
-            return client.put(key, "end")
-    return client.put(key, "end")
+    return surely(lambda: client.put(key, "end"))
 
 
 def check_watches(client, followers):
