@@ -91,12 +91,6 @@ class ExportJob:
         """Return whether the next step can run at once."""
         return self._stage == _WAITING and not self._host.is_committing() and self._host.may_hold(self)
 
-    def fileno(self) -> int | None:
-        """Return a descriptor that becomes readable when the child has written output, or None if there is no child."""
-        if self._child is None or self._child.stdout is None or self._child.stdout.closed:
-            return None
-        return self._child.stdout.fileno()
-
     def cancel(self) -> None:
         """Stop the child, and allow commits again. The stream ends."""
         if self._stage != _OVER:

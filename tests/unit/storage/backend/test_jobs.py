@@ -310,9 +310,8 @@ def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend) -> None
     writer = Writer(backend)
     writer.write(10)
     first = backend.start_export()
-    while first.fileno() is None:
+    while first._child is None:
         backend.poll(0.0)
-    assert first._child is not None
     os.kill(first._child.pid, signal.SIGSTOP)
     second = backend.start_export()
     third = backend.start_defragment()
