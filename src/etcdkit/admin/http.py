@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from etcdkit.base.go_text import quote
 from etcdkit.embed.settings.urls import Url, split_host_port
+from etcdkit.transport.dial.lookup import find_places
+from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.http1.request_head import format_head
 
 if TYPE_CHECKING:
@@ -70,12 +72,12 @@ class V2Response(NamedTuple):
 
 def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> V2Response:
     """Send a request to the server of `url`; return its answer, whatever its status. Raise NoResponse, TimeoutError."""
-    connection = _connect_unix(url, limits) if url.is_socket else _connect_tcp(url, limits)
+    connection = _connect(url, limits)
     if url.is_secure:
-        connection = _start_tls(connection, url, limits, tls)
+        connection = _start_tls(connection, url, limits, *tls(url.hostname if url.is_socket else _split_host(url)[0]))
     with connection:
-        # A server that refuses a long body answers without reading all of it.
-        with suppress(BrokenPipeError, ConnectionResetError):
+        # A server that refuses a long body or a certificate answers without reading all. A timeout repeats below.
+        with suppress(OSError):
             connection.settimeout(_left(min(limits.head, limits.whole)))
             connection.sendall(_head(url, message) + (message.body or b""))
         return _read_answer(connection, limits)
@@ -98,21 +100,23 @@ def _left(instant: float) -> float | None:
     return seconds
 
 
-def _connect_tcp(url: Url, limits: Limits) -> socket.socket:
+def _connect(url: Url, limits: Limits) -> socket.socket:
+    if url.is_socket:
+        return _dial(socket.AF_UNIX, url.host, url.host, limits)
     if url.scheme not in DEFAULT_PORTS:
         raise NoResponse(f"unsupported protocol scheme {quote(url.scheme.encode())}")
     if not url.host:
         raise NoResponse("http: no Host in request URL")
     host, port = _split_host(url)
     try:
-        found = socket.getaddrinfo(host, port or DEFAULT_PORTS[url.scheme], type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):  # UnicodeError: a name that cannot be looked up, such as a..b
-        raise NoResponse(f"dial tcp: lookup {host}: no such host", is_connection=True) from None
+        found = find_places(host, port or DEFAULT_PORTS[url.scheme])
+    except (OSError, UnicodeError) as error:
+        raise NoResponse(dial_text(f"{host}:{port}", error), is_connection=True) from None
     first: NoResponse | None = None
-    for family, _, _, _, address in found:
+    for family, address in found:
         shown = f"[{address[0]!s}]:{address[1]!s}" if family == socket.AF_INET6 else f"{address[0]!s}:{address[1]!s}"
         try:
-            return _dial(family, address, f"tcp {shown}", limits)
+            return _dial(family, address, shown, limits)
         except NoResponse as error:
             first = first or error
     assert first is not None
@@ -127,10 +131,6 @@ def _split_host(url: Url) -> tuple[str, str]:
         return url.host.strip("[]"), ""
 
 
-def _connect_unix(url: Url, limits: Limits) -> socket.socket:
-    return _dial(socket.AF_UNIX, url.host, f"unix {url.host}", limits)
-
-
 def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limits) -> socket.socket:
     until = min(limits.head, limits.whole, limits.dial)
     connection = socket.socket(family, socket.SOCK_STREAM)
@@ -138,29 +138,27 @@ def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limit
         connection.settimeout(_left(until))
         connection.connect(address)
         return connection
-    except TimeoutError:
-        connection.close()
-        if until < limits.dial:
-            raise
-        raise NoResponse(f"dial {shown}: i/o timeout", is_connection=True) from None
     except OSError as error:
         connection.close()
-        raise NoResponse(f"dial {shown}: connect: {(error.strerror or '').lower()}", is_connection=True) from None
+        if isinstance(error, TimeoutError) and until < limits.dial:
+            raise
+        network = "unix" if family == socket.AF_UNIX else "tcp"
+        raise NoResponse(dial_text(shown, error, network), is_connection=True) from None
 
 
-def _start_tls(connection: socket.socket, url: Url, limits: Limits, tls: TlsMaker) -> socket.socket:
+def _start_tls(plain: socket.socket, url: Url, limits: Limits, context: ssl.SSLContext, name: str) -> socket.socket:
     import ssl
 
-    from etcdkit.client.rpc.errors import handshake_reason
-
-    context, name = tls(url.hostname if url.is_socket else _split_host(url)[0])
     try:
-        connection.settimeout(_left(min(limits.head, limits.whole)))
-        return context.wrap_socket(connection, server_hostname=name)
+        plain.settimeout(_left(min(limits.head, limits.whole)))
+        return context.wrap_socket(plain, server_hostname=name)
     except (ssl.SSLEOFError, ConnectionResetError):
         raise NoResponse("EOF") from None
     except ssl.SSLError as error:
-        raise NoResponse(handshake_reason(error.reason, getattr(error, "verify_message", ""))) from None
+        if (other := getattr(error, "next_context", None)) is None:  # see `dial.context`
+            raise NoResponse(handshake_reason(error)) from None
+    other.set_alpn_protocols(["http/1.1"])
+    return _start_tls(_connect(url, limits), url, limits, other, name)
 
 
 class _Incoming(io.RawIOBase):
@@ -229,10 +227,8 @@ def _broken(reason: str) -> NoResponse:
 
 
 def _read_failure(connection: socket.socket, error: OSError) -> NoResponse:
-    if hasattr(error, "reason"):  # an ssl.SSLError: with TLS 1.3, a server refuses certificates after the handshake
-        from etcdkit.client.rpc.errors import handshake_reason
-
-        return NoResponse(handshake_reason(error.reason, ""))
+    if is_from_openssl(error):  # with TLS 1.3, a server refuses certificates after the handshake
+        return NoResponse(handshake_reason(error))
     reason = (error.strerror or str(error)).lower()
     return NoResponse(f"read {_ends(connection)}: read: {reason}", is_connection=True)
 

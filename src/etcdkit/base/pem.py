@@ -1,7 +1,7 @@
 """Reads PEM as people save it, and writes it again in the strict form that OpenSSL needs.
 
     load_pem_private_key(normalize_pem(content), None)
-    with normalized_file(path) as name:
+    with read_pem(path).in_memory() as name:
         context.load_verify_locations(name)
 
 As in Go, text around the blocks, empty lines and spaces are ignored, lines have any length, and a block that is cut or
@@ -14,8 +14,8 @@ import base64
 import os
 import re
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
-from typing import IO, Final
+from contextlib import ExitStack, contextmanager
+from typing import IO, Final, NamedTuple
 
 from etcdkit.base.text_encoding import detect_encoding
 
@@ -70,28 +70,35 @@ def _format_block(label: str, body: str) -> bytes | None:
     return "\n".join([f"-----BEGIN {label}-----", *head, *wrapped, f"-----END {label}-----", ""]).encode()
 
 
-def normalized_file(path: str) -> AbstractContextManager[str]:
-    """Give the path of a strict copy of a PEM file. Raise OSError."""
+class PemFile(NamedTuple):
+    path: str
+    content: bytes  # In the strict form; empty if the file has no PEM.
+
+    def __repr__(self) -> str:
+        return f"PemFile({self.path!r})"  # the content may be a key
+
+    @contextmanager
+    def in_memory(self) -> Iterator[str]:
+        """Give the path of a file in memory: `ssl` loads keys only from paths, and a key must not be copied to a disk.
+
+        On a system that has no such files, give the path that the content is from.
+        """
+        with ExitStack() as stack:
+            try:
+                file = stack.enter_context(_open_in_memory())
+                file.write(self.content)
+                file.flush()
+                path = f"/proc/self/fd/{file.fileno()}"
+                os.stat(path)
+            except OSError:
+                path = self.path
+            yield path
+
+
+def read_pem(path: str) -> PemFile:
+    """Raise OSError."""
     with open(path, "rb") as file:
-        return as_file(normalize_pem(file.read(PEM_BYTES_MAX)), fallback=path)
-
-
-@contextmanager
-def as_file(content: bytes, *, fallback: str) -> Iterator[str]:
-    """Give the path of a file in memory: `ssl` loads keys only from paths, and a key must not be copied to a disk.
-
-    On a system that has no such files, give `fallback`, the file that the content is from.
-    """
-    with ExitStack() as stack:
-        try:
-            file = stack.enter_context(_open_in_memory())
-            file.write(content)
-            file.flush()
-            path = f"/proc/self/fd/{file.fileno()}"
-            os.stat(path)
-        except OSError:
-            path = fallback
-        yield path
+        return PemFile(path, normalize_pem(file.read(PEM_BYTES_MAX)))
 
 
 def _open_in_memory() -> IO[bytes]:

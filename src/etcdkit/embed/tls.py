@@ -30,6 +30,10 @@ from etcdkit.transport.tls.ciphers import lacks_http2_suite
 FIXTURES: Final = "fixtures"
 # The protocols of ports without gRPC: they serve only HTTP/1.1.
 ALPN_HTTP1: Final = ("http/1.1",)
+CURE: Final = (
+    "issue it again with a subject other than its CA's, keyUsage=digitalSignature, authorityKeyIdentifier=keyid and "
+    "extendedKeyUsage=serverAuth,clientAuth, from a CA whose key, if it is RSA, has at least 2048 bits"
+)
 
 
 class MemberTls:
@@ -51,6 +55,12 @@ class MemberTls:
         self.fetch = functools.partial(fetch, tls=self.client_of_peers)
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
+        if not peers.is_empty and _has_tls(config.listen_peer_urls) and (fault := self.peers.find_own_fault()):
+            text = f"peers would refuse {peers.cert_file}, which Go accepts and OpenSSL does not: {fault}; {CURE}"
+            # A member that has run with it, perhaps alone, must start again. All others stop before a file is changed.
+            if not (config.member_path / "store").exists():
+                raise StartError(text)
+            log_warn(log, text)
         if _has_tls(config.listen_client_urls):
             _check(self._clients)
             _check_http2(clients)

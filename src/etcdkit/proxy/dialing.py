@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 import socket
-import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final, TypeVar
 
-from etcdkit.transport.tls import Credentials, TlsSettings
-from etcdkit.transport.tls.reasons import handshake_reason
+from etcdkit.transport.dial.reasons import dial_text
+from etcdkit.transport.host_names import connect_tcp
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from etcdkit.transport.tls.client import HandshakeFailed
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
@@ -30,13 +31,9 @@ def join_host_port(host: str, port: int) -> str:
 
 async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, seconds_max: float) -> ProtocolT:
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
-    address = join_host_port(host, port)
-    loop = asyncio.get_running_loop()
-    try:
+    with _as_dial_failed(host, port):
         async with asyncio.timeout(seconds_max):
-            transport, protocol = await loop.create_connection(factory, host, port)
-    except (OSError, UnicodeError) as error:
-        raise DialFailed(dial_text(address, error)) from None
+            transport, protocol = await connect_tcp(factory, host, port)
     sock = transport.get_extra_info("socket")
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
@@ -46,23 +43,24 @@ async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, second
 
 async def probe(host: str, port: int, *, seconds_max: float) -> None:
     """Open a connection and close it again. Raise DialFailed."""
-    try:
+    with _as_dial_failed(host, port):
         async with asyncio.timeout(seconds_max):
-            transport, _ = await asyncio.get_running_loop().create_connection(asyncio.Protocol, host, port)
+            await connect_tcp(_Closing, host, port)
+
+
+@contextmanager
+def _as_dial_failed(host: str, port: int) -> Iterator[None]:
+    try:
+        yield
+    except HandshakeFailed as error:
+        raise DialFailed(f"{join_host_port(host, port)}: {error}") from None
     except (OSError, UnicodeError) as error:
         raise DialFailed(dial_text(join_host_port(host, port), error)) from None
-    transport.close()
 
 
-def dial_text(address: str, error: Exception) -> str:
-    """Return Go's error text for a connection to `address` (`host:port`) that failed with `error`."""
-    if isinstance(error, TimeoutError):
-        return f"dial tcp {address}: i/o timeout"
-    if isinstance(error, socket.gaierror | UnicodeError):
-        return f"dial tcp: lookup {address.rpartition(':')[0].strip('[]')}: no such host"
-    if isinstance(error, OSError) and error.errno:
-        return f"dial tcp {address}: connect: {os.strerror(error.errno).lower()}"
-    return f"dial tcp {address}: {error}"
+class _Closing(asyncio.Protocol):
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        transport.close()
 
 
 class CertificateCheck:
@@ -75,15 +73,7 @@ class CertificateCheck:
 
     async def check(self, host: str, port: int, server_name: str, *, seconds_max: float) -> None:
         """Raise DialFailed unless the server has a trusted certificate for `server_name`."""
-        address = join_host_port(host, port)
-        context = self._credentials.client_context()
-        try:
+        client = TlsClient(self._credentials, loop=asyncio.get_running_loop())
+        with _as_dial_failed(host, port):
             async with asyncio.timeout(seconds_max):
-                transport, _ = await asyncio.get_running_loop().create_connection(
-                    asyncio.Protocol, host, port, ssl=context, server_hostname=server_name
-                )
-        except ssl.SSLError as error:
-            raise DialFailed(f"{address}: {handshake_reason(error)}") from None
-        except (OSError, UnicodeError) as error:
-            raise DialFailed(dial_text(address, error)) from None
-        transport.close()
+                await client.connect(host, port, _Closing, name=server_name)

@@ -53,13 +53,13 @@ class Launcher:
 
     def _handle(self, request: dict[str, Any]) -> dict[str, object]:
         if "start" in request:
-            return {"pid": self._start(request["start"], request["log"], is_small=request.get("is_small", True))}
+            return {"pid": self._start(request["start"], request)}
         if "signal" in request:
             self._signal(request["pid"], request["signal"])
             return {}
         return {"code": self._poll(request["poll"])}
 
-    def _start(self, command: Sequence[str], log: str, *, is_small: bool) -> int:
+    def _start(self, command: Sequence[str], request: dict[str, Any]) -> int:
         if command[0] == OURS:
             # If something is not installed, the member says so in its log.
             with contextlib.suppress(ImportError):
@@ -67,7 +67,7 @@ class Launcher:
         pid = os.fork()
         if pid == 0:
             os.close(self._control.fileno())
-            _become(command, log, is_small=is_small)
+            _become(command, request["log"], request.get("folder", "."), is_small=request.get("is_small", True))
         self._codes[pid] = None
         return pid
 
@@ -95,7 +95,7 @@ def import_member() -> None:
     gc.enable()
 
 
-def _become(command: Sequence[str], log: str, *, is_small: bool) -> NoReturn:
+def _become(command: Sequence[str], log: str, folder: str, *, is_small: bool) -> NoReturn:
     """Turn this forked process into the member."""
     code = 1
     try:
@@ -103,6 +103,7 @@ def _become(command: Sequence[str], log: str, *, is_small: bool) -> NoReturn:
         os.dup2(output, 1)
         os.dup2(output, 2)
         os.close(output)
+        os.chdir(folder)
         for name in [name for name in os.environ if name.startswith("ETCD_") or name == "NOTIFY_SOCKET"]:
             del os.environ[name]
         if command[0] != OURS:

@@ -1,4 +1,4 @@
-"""TCP connections to other members, whose host names may take long to look up.
+"""TCP connections from an event loop to servers, whose host names may take long to look up.
 
 A look-up cannot be cancelled, and the event loop has only a few threads for them. A missing peer is dialled several
 times a second, so its look-ups would queue up, and those of the other peers and the end of the process would wait
@@ -8,7 +8,6 @@ behind them. So each name has at most one look-up at a time, on a daemon thread 
 from __future__ import annotations
 
 import asyncio
-import socket
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -16,6 +15,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from etcdkit.base.numeric_host import is_numeric_host
+from etcdkit.transport.dial.lookup import find_places
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 ResultT = TypeVar("ResultT")
@@ -25,20 +25,25 @@ _running: dict[tuple[asyncio.AbstractEventLoop, Callable[[], object]], Future[An
 
 
 async def connect_tcp(
-    factory: Callable[[], ProtocolT], host: str, port: int, local_address: tuple[str, int] | None
-) -> ProtocolT:
+    factory: Callable[[], ProtocolT], host: str, port: int, local_address: tuple[str, int] | None = None
+) -> tuple[asyncio.Transport, ProtocolT]:
     """Connect to the first address of `host` that accepts. Raise OSError; ValueError for a name such as a..b."""
     loop = asyncio.get_running_loop()
-    addresses = [host] if is_numeric_host(host) else await look_up(loop, _FindAddresses(host))
+    addresses = await find_addresses(host)
     if local_address is not None:  # the error of an address of the other family says nothing about the peer
         addresses = sorted(addresses, key=lambda address: (":" in address) != (":" in local_address[0]))
     errors: list[OSError] = []
     for address in addresses:
         try:
-            return (await loop.create_connection(factory, address, port, local_addr=local_address))[1]
+            return await loop.create_connection(factory, address, port, local_addr=local_address)
         except OSError as error:
             errors.append(error)
     raise errors[0]
+
+
+async def find_addresses(host: str) -> list[str]:
+    """Raise OSError; UnicodeError for a name such as a..b."""
+    return [host] if is_numeric_host(host) else await look_up(asyncio.get_running_loop(), _FindAddresses(host))
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +51,7 @@ class _FindAddresses:
     host: str
 
     def __call__(self) -> list[str]:
-        places = [each[4] for each in socket.getaddrinfo(self.host, None, type=socket.SOCK_STREAM)]
+        places = [place for _, place in find_places(self.host, None)]
         # A link-local address needs its interface, and uvloop keeps that only if it looks the name up itself.
         return list(dict.fromkeys(self.host if any(place[3:]) else str(place[0]) for place in places))
 

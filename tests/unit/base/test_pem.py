@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.base.pem import as_file, normalize_pem, read_blocks
+from etcdkit.base.pem import PemFile, normalize_pem, read_blocks
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.options import make_ssl_context
@@ -63,16 +63,16 @@ def test_the_header_of_an_encrypted_key_stays() -> None:
 
 
 def test_a_file_in_memory_or_else_the_original(monkeypatch: pytest.MonkeyPatch) -> None:
-    with as_file(STRICT, fallback="original") as path:
+    with PemFile("original", STRICT).in_memory() as path:
         assert Path(path).read_bytes() == STRICT
     assert not os.path.exists(path)
 
     monkeypatch.delattr(os, "memfd_create", raising=False)
-    with as_file(STRICT, fallback="original") as path:
+    with PemFile("original", STRICT).in_memory() as path:
         assert Path(path).read_bytes() == STRICT
 
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: open(f"{dir}/missing/file", "wb"))  # noqa: SIM115
-    with as_file(STRICT, fallback="original") as path:
+    with PemFile("original", STRICT).in_memory() as path:
         assert path == "original"
 
 

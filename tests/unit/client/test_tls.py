@@ -9,7 +9,8 @@ import sys
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from etcdkit.client.tls import default_context, load_certificate
+from etcdkit import Client
+from etcdkit.client.tls import default_context
 from etcdkit.testing.certificates import Certificates
 
 
@@ -17,7 +18,7 @@ def test_every_version_of_python_accepts_what_go_accepts() -> None:
     context = default_context()
     assert ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN in context.verify_flags
     assert ssl.VerifyFlags.VERIFY_X509_STRICT not in context.verify_flags
-    assert context.check_hostname and context.verify_mode is ssl.CERT_REQUIRED
+    assert context.verify_mode is ssl.CERT_REQUIRED
 
 
 @pytest.fixture
@@ -30,11 +31,17 @@ def locked(tmp_path):
     return files
 
 
+def test_a_key_without_a_certificate_does_not_connect_without_tls(locked):
+    with pytest.raises(ValueError, match="key is given without cert"):
+        Client("unix:none", key=str(locked.key))
+
+
 def test_the_password_of_a_key_is_given(locked):
-    load_certificate(default_context(str(locked.cert)), str(locked.cert), str(locked.key), "secret")
+    files = {"ca": str(locked.cert), "cert": str(locked.cert), "key": str(locked.key)}
+    Client("unixs:none", **files, key_password="secret").close()
 
     with pytest.raises(OSError, match=f"{locked.key.name} is protected by a password"):
-        load_certificate(default_context(str(locked.cert)), str(locked.cert), str(locked.key), "wrong")
+        Client("unixs:none", **files, key_password="wrong")
 
 
 @pytest.mark.parametrize(("typed", "is_loaded"), [("secret\n", True), ("", False)])

@@ -56,7 +56,7 @@ def test_names_of_the_member() -> None:
 
 @pytest.mark.parametrize(
     ("change", "reason"),
-    [("revoked", "revoked"), ("renamed", "authentication failed"), ("untrusted", "verify failed")],
+    [("revoked", "revoked"), ("renamed", "authentication failed"), ("untrusted", "unknown authority")],
 )
 def test_other_members_must_have_a_certificate_that_peers_accept(tmp_path: Path, change: str, reason: str) -> None:
     """The page's token goes to them. The rules are those of the moment, also when a kept channel connects again."""

@@ -103,9 +103,9 @@ def test_handshakes_of_clients_do_not_hold_up_those_of_peers(config: Config) -> 
     async def scenario() -> None:
         tls = MemberTls(config, logging.getLogger("test"), asyncio.get_running_loop())
         clients, peers = tls.client_server(HTTPS[0]), tls.peer_server(HTTPS[0])
-        while clients.may_shake(clients.connection(asyncio.Protocol)):
+        while clients.limiter.enter(clients.connection(asyncio.Protocol)):
             pass
 
-        assert peers.may_shake(peers.connection(asyncio.Protocol))
+        assert peers.limiter.enter(peers.connection(asyncio.Protocol))
 
     asyncio.run(scenario())

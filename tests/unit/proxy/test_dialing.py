@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, dial_text, probe
+from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
+from etcdkit.transport.dial.reasons import dial_text
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port

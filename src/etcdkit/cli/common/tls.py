@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import ssl
 import sys
+from functools import cache
 
-from etcdkit.base.pem import PEM_BYTES_MAX, normalized_file, read_blocks
+from etcdkit.base.pem import PemFile, read_pem
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.transport.dial.context import load_key_pair, make_context, without_added_cas
 
 
 def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.SSLContext:
@@ -14,30 +16,18 @@ def client_context(*, cert: str, key: str, authority: str, verify: bool) -> ssl.
     if bool(cert) != bool(key):
         raise Exit(BAD_ARGS, f"KeyFile and CertFile must both be present[key: {key}, cert: {cert}]")
     for path, kind in ((cert, "certificate"), (key, "key")):
-        if path and not _holds_pem(path):
+        if path and not _read(path).content:
             raise Exit(BAD_ARGS, f"tls: failed to find any PEM data in {kind} input")
     files = authority
     try:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        # As in Go: a common name is not used as a host name, and an intermediate CA may be the trust anchor.
-        context.hostname_checks_common_name = False
-        context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
-        if not authority:
-            context.load_default_certs()
-        elif _holds_pem(authority):  # otherwise no server is trusted, as in etcdctl
-            with normalized_file(authority) as path:
-                context.load_verify_locations(path)
+        context = make_context(_read(authority) if authority else None, verify=verify)
         if cert:
             files = f"{cert}, {key}"
-            with normalized_file(cert) as cert_path, normalized_file(key) as key_path:
-                context.load_cert_chain(cert_path, key_path, lambda: _ask_password(key))
+            load_key_pair(context, without_added_cas(_read(cert)), _read(key), cache(lambda: _ask_password(key)))
     except ssl.SSLError as error:
         reason = (error.reason or str(error)).lower().replace("_", " ")
         reason = "private key does not match public key" if reason == "key values mismatch" else f"{reason} ({files})"
         raise Exit(BAD_ARGS, f"tls: {reason}") from None
-    if not verify:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
     return context
 
 
@@ -50,9 +40,8 @@ def _ask_password(key: str) -> bytes:
     return ask(f"Password of {key}: ")
 
 
-def _holds_pem(path: str) -> bool:
+def _read(path: str) -> PemFile:
     try:
-        with open(path, "rb") as file:
-            return bool(read_blocks(file.read(PEM_BYTES_MAX)))
+        return read_pem(path)
     except OSError as error:
         raise Exit(BAD_ARGS, f"open {path}: {(error.strerror or '').lower()}") from None

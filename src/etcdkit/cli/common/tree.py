@@ -18,8 +18,6 @@ from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagSet
 # The maximum number of wrong letters for a suggested name.
 SUGGESTION_DISTANCE_MAX: Final = 2
 
-HELP_FLAG_NAME: Final = "help"
-
 
 class Command:
     """A command, or a group of them. `module` names the file in `command` that runs it."""

@@ -13,7 +13,8 @@ from collections.abc import Coroutine, Sequence
 from typing import Final
 
 from etcdkit.base.log import build_logger, close_logger, log_info
-from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag, FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.common.flag_usage import flag_lines
+from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
 from etcdkit.embed.settings.errors import StartError
 
@@ -23,8 +24,6 @@ EXIT_FAILED: Final = 1
 GATEWAY: Final = "gateway"
 GRPC_PROXY: Final = "grpc-proxy"
 START: Final = "start"
-# Defaults that the help text omits.
-EMPTY_DEFAULTS: Final = ("", "0", "0s", "false")
 
 
 class Proxy:
@@ -145,19 +144,4 @@ def _start_page(proxy: Proxy, flags: Sequence[CommandFlag]) -> str:
 
 
 def _flags_text(flags: Sequence[CommandFlag]) -> str:
-    heads = {flag.name: _flag_head(flag) for flag in sorted(flags, key=lambda flag: flag.name)}
-    widest = max(map(len, heads.values()))
-    usages = {flag.name: flag.usage + _default_text(flag) for flag in flags}
-    return "Flags:\n" + "".join(f"{head:{widest}}   {usages[name]}\n" for name, head in heads.items())
-
-
-def _flag_head(flag: CommandFlag) -> str:
-    short = f"-{flag.shorthand}, " if flag.shorthand else "    "
-    return f"  {short}--{flag.name}" + ("" if flag.kind == BOOL else f" {flag.kind}")
-
-
-def _default_text(flag: CommandFlag) -> str:
-    if flag.default in EMPTY_DEFAULTS:
-        return ""
-    shown = {STRING: f'"{flag.default}"', STRINGS: f"[{flag.default}]"}.get(flag.kind, flag.default)
-    return f" (default {shown})"
+    return "\n".join(["Flags:", *flag_lines(flags), ""])

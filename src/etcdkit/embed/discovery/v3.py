@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import ssl
+from dataclasses import replace
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
@@ -77,14 +78,11 @@ def _ssl_context(config: Config, log: logging.Logger) -> ssl.SSLContext | None:
     has_https = any(Endpoint(text).tls == TLS_ALWAYS for text in config.discovery_endpoints)
     if settings == TlsSettings() and config.discovery_insecure_transport and not has_https:
         return None
+    settings = replace(settings, is_self_signed=config.discovery_insecure_skip_tls_verify)
     try:
-        context = Credentials(settings, log).client_context()
+        return Credentials(settings, log).client_context()
     except TlsFilesError as error:
         raise StartError(str(error)) from None
-    if config.discovery_insecure_skip_tls_verify:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    return context
 
 
 class V3Discovery:

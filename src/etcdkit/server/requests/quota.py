@@ -11,7 +11,6 @@ from etcdkit.state.request.size_estimate import KEY_OVERHEAD_BYTES, LEASE_COST_B
 from etcdkit.storage.backend.bucket_store import ServerBackend
 
 QUOTA_BYTES_DEFAULT: Final = 2 * 1024 * 1024 * 1024
-QUOTA_BYTES_SUGGESTED_MAX: Final = 8 * 1024 * 1024 * 1024
 # If less than this is free, each request is checked. The other members cannot fill it between two checks (100 ms).
 NEAR_BYTES: Final = 64 * 1024 * 1024
 # The highest cost per byte of a request: a put has at least three bytes, and costs 256 bytes more than it has.

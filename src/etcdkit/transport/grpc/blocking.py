@@ -241,7 +241,7 @@ class BlockingChannel:
             return
         race: Race[BlockingChannel] = Race(min(timeout or self._connect_timeout, self._connect_timeout))
         if race.run((self, attempt) for attempt in self.attempts(waits_for_server=False)) is None:
-            client_call.raise_unavailable(self.address, race.failures[self])
+            raise client_call.unavailable(self.address, race.failures[self]) from race.failures[self]
 
     def attempts(self, *, waits_for_server: bool) -> Iterator[Attempt]:
         """Yield what a `Race` runs to try each address. The attempt that wins leaves the channel connected.
@@ -395,9 +395,9 @@ class BlockingChannel:
 
     def _look_up(self, *, waits_for_server: bool) -> Attempt:
         places = yield from dial.resolve(self.address)
-        return [self._attempt(family, place, waits_for_server=waits_for_server) for family, place in places]
+        return [self._attempt(*each, self._ssl_context, waits_for_server=waits_for_server) for each in places]
 
-    def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Steps:
+    def _attempt(self, family: int, place: Any, context: ssl.SSLContext | None, *, waits_for_server: bool) -> Steps:
         sock = socket.socket(family, socket.SOCK_STREAM)
         session = Session(self._endpoint)
         try:
@@ -406,9 +406,9 @@ class BlockingChannel:
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
                 milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
-            if self._ssl_context is not None:
-                self._ssl_context.set_alpn_protocols(["h2"])
-                sock = secure = self._ssl_context.wrap_socket(
+            if context is not None:
+                context.set_alpn_protocols(["h2"])
+                sock = secure = context.wrap_socket(
                     sock, server_hostname=self._server_hostname, do_handshake_on_connect=False
                 )
                 yield from dial.when_ready(sock, secure.do_handshake)
@@ -417,11 +417,14 @@ class BlockingChannel:
             if waits_for_server:
                 yield from _read_preface(sock, session)
             sock.setblocking(True)
-        except BaseException:
+        except BaseException as error:
             session.connection_lost(None)
             sock.close()
-            raise
-        self._sock, self._session = sock, session
+            if (context := getattr(error, "next_context", None)) is None:  # see `dial.context`
+                raise
+            yield from self._attempt(family, place, context, waits_for_server=waits_for_server)
+        else:
+            self._sock, self._session = sock, session
 
 
 def _read_preface(sock: socket.socket, session: Session) -> Steps:

@@ -19,17 +19,17 @@ Rules
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections import deque
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.base.numeric_host import is_numeric_host
 from etcdkit.transport.grpc import client_call
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import drop_silent
+from etcdkit.transport.host_names import find_addresses
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
 
 if TYPE_CHECKING:
@@ -252,7 +252,7 @@ class Channel:
                 async with asyncio.timeout(self._connect_timeout):
                     self._session = await self._open_session()
             except (OSError, UnicodeError) as error:  # UnicodeError: an invalid host name, such as a..b
-                client_call.raise_unavailable(self.address, error)
+                raise client_call.unavailable(self.address, error) from error
             if self._keepalive_timer is None:
                 self._check_keepalive()
             return self._session
@@ -339,13 +339,13 @@ class Channel:
 
     async def _open_session(self) -> Session:
         """Return a session with the first address that answers. Raise OSError, UnicodeError."""
-        hosts = await self._resolve()
+        hosts = [""] if self.address.unix_path else await find_addresses(self.address.host)
         if len(hosts) == 1:
-            return await self._open_at(hosts[0])
+            return await self._open_at(hosts[0], self._ssl_context)
         opened: list[Session] = []
 
         async def attempt(host: str) -> None:
-            opened.append(await self._open_at(host))
+            opened.append(await self._open_at(host, self._ssl_context))
 
         race = AsyncRace(attempt)
         try:
@@ -356,14 +356,7 @@ class Channel:
             for session in opened:
                 session.abort("another address has answered first")
 
-    async def _resolve(self) -> list[str]:
-        host = self.address.host
-        if self.address.unix_path or is_numeric_host(host):
-            return [host]  # no name, which saves the thread of a look-up
-        found = await asyncio.get_running_loop().getaddrinfo(host, self.address.port, type=socket.SOCK_STREAM)
-        return list(dict.fromkeys(str(place[0]) for _, _, _, _, place in found))
-
-    async def _open_at(self, host: str) -> Session:
+    async def _open_at(self, host: str, context: ssl.SSLContext | None) -> Session:
         loop = asyncio.get_running_loop()
         if self._endpoint is None:
             self._endpoint = Endpoint(
@@ -375,26 +368,20 @@ class Channel:
                 stream_window_bytes=client_call.STREAM_WINDOW_BYTES,
                 connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
             )
-        session = Session(self._endpoint)
-        hostname = None
-        if self._ssl_context is not None:
-            self._ssl_context.set_alpn_protocols(["h2"])
-            hostname = self._server_hostname
-        if self.address.unix_path:
-            _, opening = await loop.create_unix_connection(
-                lambda: _Opening(session, loop),
-                self.address.unix_path,
-                ssl=self._ssl_context,
-                server_hostname=hostname,
-            )
-        else:
-            _, opening = await loop.create_connection(
-                lambda: _Opening(session, loop),
-                host,
-                self.address.port,
-                ssl=self._ssl_context,
-                server_hostname=hostname,
-            )
+        make = partial(_Opening, Session(self._endpoint), loop)
+        tls: dict[str, Any] = {}
+        if context is not None:
+            context.set_alpn_protocols(["h2"])
+            tls = {"ssl": context, "server_hostname": self._server_hostname}
+        try:
+            if self.address.unix_path:
+                _, opening = await loop.create_unix_connection(make, self.address.unix_path, **tls)
+            else:
+                _, opening = await loop.create_connection(make, host, self.address.port, **tls)
+        except OSError as error:
+            if context := getattr(error, "next_context", None):  # see `dial.context`
+                return await self._open_at(host, context)
+            raise
         return await opening.wait_session()
 
     def _check_keepalive(self) -> None:

@@ -6,7 +6,7 @@ Keep its imports light: command line tools load it at every start.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, NoReturn
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import (
     CANCELED,
@@ -21,6 +21,7 @@ from etcdkit.base.errors import (
     EtcdError,
 )
 from etcdkit.base.socket_name import certificate_name
+from etcdkit.transport.dial.reasons import grpc_dial_text
 from etcdkit.transport.http2 import _nghttp2 as h2
 
 if TYPE_CHECKING:
@@ -186,16 +187,7 @@ def never_processed(call: h2.Stream) -> bool:
 
 def unavailable(address: Address, error: BaseException) -> EtcdError:
     """Return the error for a connection that could not be opened, with the text of Go's client."""
-    reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
-    return EtcdError(
-        f'connection error: desc = "transport: Error while dialing dial tcp {address.text}: {reason.lower()}"',
-        UNAVAILABLE,
-    )
-
-
-def raise_unavailable(address: Address, error: BaseException) -> NoReturn:
-    """Raise `unavailable(...)`."""
-    raise unavailable(address, error) from error
+    return EtcdError(grpc_dial_text(address.text, "tcp", error)[0], UNAVAILABLE)
 
 
 class ClientHooks:

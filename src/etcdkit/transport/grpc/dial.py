@@ -7,10 +7,12 @@ import os
 import socket
 from collections.abc import Callable, Generator
 from contextlib import suppress
+from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from etcdkit.base.numeric_host import is_numeric_host
+from etcdkit.transport.dial.lookup import find_places
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.client_call import Address
@@ -35,10 +37,7 @@ def resolve(address: Address) -> Generator[Wait, None, list[tuple[int, Any]]]:
     if address.unix_path:
         return [(socket.AF_UNIX, address.unix_path)]
 
-    def look_up() -> list[tuple[int, Any]]:
-        found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-        return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
-
+    look_up = partial(find_places, address.host, address.port)
     return look_up() if is_numeric_host(address.host) else (yield from _in_thread(look_up))
 
 

@@ -118,7 +118,7 @@ async def connect(
             _, protocol = await loop.create_unix_connection(factory, host)
         else:
             local_address = None if tls is None else tls.local_address
-            protocol = await connect_tcp(factory, host, port, local_address)
+            _, protocol = await connect_tcp(factory, host, port, local_address)
     return protocol
 
 

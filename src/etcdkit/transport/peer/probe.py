@@ -16,6 +16,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import Duration, log_warn
+from etcdkit.transport.http1.fetch import SECURE_SCHEMES
 from etcdkit.transport.peer.client import ConnectionPool, PeerFailure, request_head
 from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
@@ -25,6 +26,7 @@ CLOCK_DRIFT_SECONDS_MAX: Final = 1.0
 # Weight of the newest round-trip time in the smoothed value (the usual one, RFC 6298).
 _NEWEST_WEIGHT: Final = 0.125
 _ROUND_TRIPPER: Final = "ROUND_TRIPPER_RAFT_MESSAGE"
+_REFUSED_HINT: Final = "the peer may refuse our certificate for its name, its address or a CRL; see its log"
 # Go writes up to nine digits of a second, Python reads six.
 _TIME: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d{1,9})?(Z|[+-]\d\d:\d\d)", re.ASCII)
 
@@ -58,7 +60,10 @@ class Prober:
                 raise PeerFailure(f"got unexpected HTTP status code {answer.status} from {url}{PROBE_PATH}")
             their_time = parse_answer(answer.body)
         except (PeerFailure, OSError) as error:
-            self._warn("prober detected unhealthy status", error=str(error))
+            # These refusals come after the handshake, when TLS has no way to give the reason.
+            is_cut = url.scheme in SECURE_SCHEMES and str(error).endswith(("EOF", "reset by peer", "Broken pipe"))
+            hint = {"hint": _REFUSED_HINT} if is_cut else {}
+            self._warn("prober detected unhealthy status", error=str(error), **hint)
             return
         self._record(self._world.loop.time() - begun, time.time() - their_time)
 

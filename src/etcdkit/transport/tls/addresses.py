@@ -13,15 +13,15 @@ from __future__ import annotations
 
 import json
 import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
+from etcdkit.transport.dial.lookup import find_places
+from etcdkit.transport.dial.names import Certificate, alternative_names, is_name_valid
 from etcdkit.transport.tls.connection import TlsRefused
-from etcdkit.transport.tls.names import alternative_names, is_name_valid
 
 
-def check_address(certificate: Mapping[str, Any], address: str) -> Callable[[], None] | None:
+def check_address(certificate: Certificate, address: str) -> Callable[[], None] | None:
     """Raise TlsRefused; return None if the address is fine, or the rest of the check, which blocks (DNS)."""
     names = alternative_names(certificate)
     address = address.removeprefix("::ffff:")
@@ -63,7 +63,7 @@ def check_in_dns(dns_names: Sequence[str], address: str) -> None:
                 return
     for name in plain:
         try:
-            found = {str(each[4][0]) for each in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
+            found = {place[0] for _, place in find_places(name, None)}
         except (OSError, UnicodeError) as error:
             fault = f" (lookup {name}: {(getattr(error, 'strerror', None) or str(error)).lower()})"
             continue

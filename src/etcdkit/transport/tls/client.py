@@ -10,14 +10,15 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
-from functools import partial
-from typing import TypeVar, cast
+from functools import cache, partial
+from typing import Any, TypeVar
 
 from etcdkit.base.socket_name import certificate_name
+from etcdkit.transport.dial.context import WRONG_NAME
+from etcdkit.transport.dial.reasons import logged_reason
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls.connection import TlsConnection
-from etcdkit.transport.tls.credentials import Credentials
-from etcdkit.transport.tls.reasons import handshake_reason
+from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 
@@ -39,14 +40,14 @@ class TlsClient:
         self.loop = loop
 
     async def connect(
-        self, host: str, port: int, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None
+        self, host: str, port: int, make: Callable[[], ProtocolT], *, dial_seconds: float | None = None, name: str = ""
     ) -> ProtocolT:
-        """Return the protocol that `factory` made, connected. Raise OSError.
+        """Return the protocol that `make` made, connected. The certificate must have `name` or `host`. Raise OSError.
 
         `dial_seconds` limits the time until TCP is connected. The handshake has a limit of its own, as in etcd.
         """
         dial = partial(connect_tcp, host=host, port=port, local_address=self.local_address)
-        return await self._open(host, factory, dial, dial_seconds)
+        return await self._open(name or host, make, dial, dial_seconds)
 
     async def connect_unix(
         self, path: str, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None
@@ -56,45 +57,48 @@ class TlsClient:
         return await self._open(name, factory, lambda made: self.loop.create_unix_connection(made, path), dial_seconds)
 
     async def _open(self, name: str, factory: Callable[[], ProtocolT], dial: _Dial, seconds: float | None) -> ProtocolT:
-        opening = _Opening(self, name, factory)
-        connection = TlsConnection(self.loop, opening, is_server=False)
         try:
-            async with asyncio.timeout(seconds):
-                await dial(lambda: connection)
-            return cast(ProtocolT, await opening.opened_app)
-        except BaseException:
-            opening.opened_app.cancel()
-            connection.abort()
-            raise
+            context, alerts = self.credentials.client_context(), False
+        except TlsFilesError as failure:
+            raise HandshakeFailed(str(failure)) from None
+        make = cache(factory)  # the connection calls it first
+        while True:
+            connection = _Opening(self.loop, make, context, name, alerts=alerts)
+            try:
+                async with asyncio.timeout(seconds):
+                    await dial(lambda: connection)  # noqa: B023 (it is called before the loop goes on)
+                error = await connection.outcome
+            except BaseException:
+                connection.abort()
+                raise
+            if error is None:
+                return make()
+            if other := getattr(error, "next_context", None):  # see `dial.context`
+                context = other
+            elif getattr(error, "verify_code", None) == WRONG_NAME and not alerts:
+                alerts = True
+            else:
+                raise HandshakeFailed(logged_reason(error))
 
 
-class _Opening:
-    """A connection that is being opened, as its TlsConnection sees it. Implements `connection.Party`."""
+class _Opening(TlsConnection):
+    """With `alerts`, OpenSSL checks the name, too: only then the server gets an alert, and can log the reason."""
 
-    def __init__(self, client: TlsClient, host: str, factory: Callable[[], asyncio.Protocol]) -> None:
-        self._client = client
-        self._host = host
-        self._factory = factory
-        self.opened_app: asyncio.Future[asyncio.Protocol] = client.loop.create_future()
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, make: Callable[[], Any], context: ssl.SSLContext, host: str, alerts: bool
+    ) -> None:
+        super().__init__(loop, make)
+        self.outcome: asyncio.Future[BaseException | None] = loop.create_future()
+        context.check_hostname = alerts
+        try:
+            self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
+        finally:
+            context.check_hostname = False
 
-    def begin(self, connection: TlsConnection, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO) -> ssl.SSLObject:
-        context = self._client.credentials.client_context()
-        return context.wrap_bio(incoming, outgoing, server_side=False, server_hostname=self._host)
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._shake()
 
-    def may_shake(self, connection: TlsConnection) -> bool:
-        return True
-
-    def check(self, connection: TlsConnection) -> Callable[[], None] | None:
-        return None  # the context has checked the server
-
-    def opened(self, connection: TlsConnection) -> asyncio.Protocol:
-        app = self._factory()
-        if self.opened_app.done():  # the caller has cancelled
-            connection.abort()
-        else:
-            self.opened_app.set_result(app)
-        return app
-
-    def failed(self, connection: TlsConnection, error: BaseException) -> None:
-        if not self.opened_app.done():
-            self.opened_app.set_exception(HandshakeFailed(handshake_reason(error)))
+    def _ended(self, error: BaseException | None) -> None:
+        if not self.outcome.done():
+            self.outcome.set_result(error)

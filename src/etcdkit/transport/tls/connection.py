@@ -23,13 +23,14 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Callable
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
+from etcdkit.transport.dial.names import common_name
+from etcdkit.transport.dial.reasons import logged_reason
 from etcdkit.transport.host_names import look_up
-from etcdkit.transport.tls.names import common_name
-from etcdkit.transport.tls.reasons import handshake_reason
 
 _WantRead: Final = ssl.SSLWantReadError
+_Plain: Final = ssl.SSLObject
 # The size limit of a TLS record; OpenSSL returns at most one record at a time.
 READ_BYTES: Final = 16 * 1024
 HANDSHAKE_SECONDS: Final = 10.0
@@ -45,33 +46,13 @@ class TlsRefused(ssl.SSLError):
         return str(self.args[0])
 
 
-class Party(Protocol):
-    """The side-specific part of a connection, server or client: its context and its checks of the other side."""
-
-    def begin(self, connection: TlsConnection, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO) -> ssl.SSLObject:
-        """Return the SSL object of a new handshake. Raise TlsFilesError."""
-
-    def may_shake(self, connection: TlsConnection) -> bool:
-        """Return whether the handshake may continue now; if not, `go_on` is called later."""
-
-    def check(self, connection: TlsConnection) -> Callable[[], None] | None:
-        """Check the other side's certificate. Raise TlsRefused, or return the rest of the check, which blocks."""
-
-    def opened(self, connection: TlsConnection) -> asyncio.Protocol:
-        """Return the application's protocol: the handshake has succeeded."""
-
-    def failed(self, connection: TlsConnection, error: BaseException) -> None:
-        """The handshake failed: refused, disconnected or timed out."""
-
-
 class TlsConnection(asyncio.Protocol, asyncio.Transport):
-    """One connection with TLS; see the top of the file."""
+    """One connection with TLS; see the top of the file. `server` and `client` have a subclass each."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, party: Party, *, is_server: bool) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, make_app: Callable[[], asyncio.Protocol]) -> None:
         super().__init__()
         self._loop = loop
-        self._party = party
-        self._is_server = is_server
+        self._make_app = make_app
         self._raw: Any = None  # The asyncio transport of the socket; None before and after the connection.
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
@@ -83,13 +64,22 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         self._is_writing_paused = False
         self._broken: ConnectionResetError | None = None  # Why this side dropped the connection.
 
+    # -- what each side does in its own way
+
+    def _begin(self, first_bytes: bytes) -> None:
+        """A server sets `_tls`, and calls `_shake` or waits for `go_on`. A client has set it before."""
+
+    def _check(self) -> Callable[[], None] | None:
+        """Check the other side's certificate. Raise an SSLError, or return the rest of the check, which blocks."""
+
+    def _ended(self, error: BaseException | None) -> None:
+        """The handshake has ended: with success, or refused, disconnected or timed out."""
+
     # -- protocol methods, called for the socket
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._raw = transport
         self._timer = self._loop.call_later(HANDSHAKE_SECONDS, self._be_late)
-        if not self._is_server and self._begin():
-            self._shake()
 
     def data_received(self, data: bytes) -> None:
         if self._app is not None:
@@ -101,11 +91,8 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         self._incoming.write(data)
         if self._tls is not None:
             self._shake()
-        elif self._begin():
-            if self._party.may_shake(self):
-                self._shake()
-            else:
-                self._raw.pause_reading()
+        else:
+            self._begin(data)
 
     def eof_received(self) -> bool:
         self._incoming.write_eof()
@@ -153,20 +140,12 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         if raw is not None:
             raw.abort()
 
-    def _begin(self) -> bool:
-        try:
-            self._tls = self._party.begin(self, self._incoming, self._outgoing)
-        except Exception as error:
-            self._give_up(error)
-            return False
-        return True
-
     def _shake(self) -> None:
         assert self._tls is not None
         try:
             self._tls.do_handshake()
             self._send()
-            later = self._party.check(self)
+            later = self._check()
         except _WantRead:
             self._send()
         except ssl.SSLError as error:
@@ -202,12 +181,11 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             self._timer = None
         if not self._is_over:
             self._is_over = True
-            if error is not None:
-                self._party.failed(self, error)
+            self._ended(error)
 
     def _open(self) -> None:
         self._end_handshake(None)
-        self._app = self._party.opened(self)
+        self._app = self._make_app()
         self._app.connection_made(self)
         if self._is_writing_paused and self._app is not None:
             self._app.pause_writing()
@@ -227,7 +205,8 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
                     break
                 self._app.data_received(data)
                 # This was the end of a record and nothing follows: another read would only raise an exception.
-                if len(data) < READ_BYTES and not incoming.pending and not incoming.eof:
+                # pyOpenSSL has a buffer of its own.
+                if len(data) < READ_BYTES and not (incoming.pending or incoming.eof) and isinstance(tls, _Plain):
                     break
         except _WantRead:
             pass
@@ -235,7 +214,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             self._on_end()
         except ssl.SSLError as error:
             # The stream ended without close_notify, or a record is invalid: nothing after it can be trusted.
-            self._broken = ConnectionResetError(handshake_reason(error))
+            self._broken = ConnectionResetError(logged_reason(error))
             self._send()
             self.abort()
         self._send()
@@ -323,14 +302,9 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             self._raw.set_write_buffer_limits(high, low)
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        if self._tls is not None:
-            if name == "ssl_object":
-                return self._tls
-            if name == "sslcontext":
-                return self._tls.context
-            if name == "peercert":
-                return self._tls.getpeercert()
-            if name == "common_name":
-                certificate = self._tls.getpeercert()
-                return common_name(certificate) if certificate else default
+        if name == "sslcontext" and self._tls is not None:  # by this, uvicorn and asyncio's streams recognize TLS
+            return self._tls.context
+        if name == "common_name" and self._tls is not None:
+            certificate = self._tls.getpeercert()
+            return common_name(certificate) if certificate else default
         return default if self._raw is None else self._raw.get_extra_info(name, default)

@@ -26,26 +26,32 @@ import ssl
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
-from etcdkit.base.log import log_warn
-from etcdkit.transport.tls.allowed_names import check_allowed_name
-from etcdkit.transport.tls.chains import sent_chain
-from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
-from etcdkit.transport.tls.client_contexts import ClientContext, CurrentContext
-from etcdkit.transport.tls.files import (
-    KeyPair,
-    PemFile,
-    load_authorities,
+from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.pem import PemFile
+from etcdkit.base.x509 import X509Fields, find_namesakes, read_certificates
+from etcdkit.transport.dial.context import (
+    WRONG_PURPOSE,
+    ClientContext,
     load_key_pair,
-    read_authorities,
-    read_key_pair,
+    make_context,
+    trust,
+    without_added_cas,
 )
+from etcdkit.transport.dial.names import Certificate, common_name, is_name_valid
+from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
+from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.files import KeyPair, read_authorities, read_key_pair
 from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
+from etcdkit.transport.tls.own_certificate import find_own_fault
 from etcdkit.transport.tls.revocation import FileState, RevocationList, file_state
 from etcdkit.transport.tls.sessions import ServerContext
 from etcdkit.transport.tls.settings import TlsSettings
+
+if TYPE_CHECKING:
+    from etcdkit.transport.tls.lenient import LenientContext
 
 VERSIONS: Final = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3}
 # As in etcd: only HTTP/2 is offered; a client that does not want it uses HTTP/1.1.
@@ -61,6 +67,8 @@ class Credentials:
         """`alpn` are the protocols that the server side offers."""
         self.settings = settings
         self._alpn = list(alpn)
+        self._log = log
+        self._has_seen_odd_usage = False
         self.revoked = RevocationList(settings.crl_file, log) if settings.crl_file else None
         served = (settings.cert_file, settings.key_file)
         shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
@@ -68,9 +76,9 @@ class Credentials:
         self._server_pair = _FromFiles(served, functools.partial(read_key_pair, *served, log), log)
         self._client_pair = _FromFiles(shown, functools.partial(read_key_pair, *shown, log), log)
         self._authorities = _FromFiles((authorities,), functools.partial(read_authorities, authorities, log), log)
-        self._server: _Cached[ServerContext] = _Cached()
-        self._client: _Cached[ClientContext] = _Cached()
-        self._grpc_client: _Cached[ClientContext] = _Cached()
+        self._server: ServerContext | LenientContext | None = None
+        self._server_parts: tuple[object, ...] = ()  # What it was built from.
+        self._client_for = functools.lru_cache(maxsize=2)(self._make_client)  # With and without ALPN.
 
     def check(self) -> None:
         """Load all files once. Raise TlsFilesError if that fails."""
@@ -79,29 +87,44 @@ class Credentials:
             self.server_context()
         self.client_context()
 
-    def server_context(self) -> ssl.SSLContext:
+    def server_context(self) -> ServerContext | LenientContext:
         """Return the context for an accepted connection. Raise TlsFilesError if there has never been a valid one."""
         pair, authorities = self._server_pair.get(), self._find_authorities()
         # With the CRL: a client whose certificate was replaced would otherwise resume the session of the revoked one.
-        parts = (pair, authorities, _state_or_none(self.settings.crl_file))
-        cached = self._server
-        if cached.context is None or cached.parts != parts or cached.context.is_spent:
-            cached.context, cached.parts = self._make_server(pair, authorities), parts
-        return cached.context
+        parts = (pair, authorities, _state_or_none(self.settings.crl_file), self._has_seen_odd_usage)
+        if self._server is None or self._server_parts != parts or self._server.is_spent:
+            self._server, self._server_parts = self._make_server(pair, authorities), parts
+        return self._server
 
-    def client_context(self) -> ssl.SSLContext:
+    def client_context(self) -> ClientContext:
         """Return the context for a connection to a server. Raise TlsFilesError if there has never been a valid one."""
-        return self._find_client(self._client, alpn=())
+        return self._find_client(alpn=())
 
     def grpc_context(self) -> ssl.SSLContext:
         """Return a context that a gRPC client may keep: each connection uses the files of its moment.
 
         Raise TlsFilesError.
         """
-        context = CurrentContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.find = lambda: self._find_client(self._grpc_client, alpn=ALPN_HTTP2)
+        context = _CurrentContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.find = lambda: self._find_client(alpn=ALPN_HTTP2)
         context.find()
         return context
+
+    def find_own_fault(self) -> str:
+        """Return why members with these files would refuse each other, although Go's would not; or nothing."""
+        authorities = self._find_authorities()
+        return find_own_fault(self.client_context(), self._server_pair.get(), authorities) if authorities else ""
+
+    def note_refusal(self, error: BaseException) -> None:
+        """If OpenSSL has refused a client for its key usage, Go's rule decides from now on: the client tries again."""
+        self._has_seen_odd_usage |= getattr(error, "verify_code", None) == WRONG_PURPOSE
+
+    def check_allowed_name(self, certificate: Certificate) -> None:
+        """Raise TlsRefused unless the certificate of a client or server has one of the allowed names."""
+        names, hosts = self.settings.allowed_cns, self.settings.allowed_hostnames
+        has_name = not names or (certificate and common_name(certificate) in names)
+        if not has_name or (hosts and not any(is_name_valid(certificate, host) for host in hosts)):
+            raise TlsRefused("client certificate authentication failed")
 
     def find_expiries(self) -> dict[str, int]:
         """Return, by path, when the first certificate of each file expires. The last good content is the one in use."""
@@ -117,12 +140,10 @@ class Credentials:
         ends |= {file.path: find_first_expiry(file.content) for file in own}
         return {path: end for path, end in ends.items() if end is not None}
 
-    def _find_client(self, cached: _Cached[ClientContext], *, alpn: Sequence[str]) -> ClientContext:
+    def _find_client(self, *, alpn: tuple[str, ...]) -> ClientContext:
         pair = None if self.settings.is_empty else self._client_pair.get()
         authorities = None if self.settings.is_self_signed else self._find_authorities()
-        if cached.context is None or cached.parts != (pair, authorities):
-            cached.context, cached.parts = self._make_client(pair, authorities, alpn), (pair, authorities)
-        return cached.context
+        return self._client_for(pair, authorities, alpn)
 
     def _find_authorities(self) -> PemFile | None:
         """Return None if the system's CAs count."""
@@ -130,38 +151,40 @@ class Credentials:
 
     # -- creation
 
-    def _make_server(self, pair: KeyPair, authorities: PemFile | None) -> ServerContext:
+    def _make_server(self, pair: KeyPair, authorities: PemFile | None) -> ServerContext | LenientContext:
         context = ServerContext(ssl.PROTOCOL_TLS_SERVER)
         self._set_common(context)
-        load_key_pair(context, pair)
+        if self.settings.wants_client_certificates:
+            # The certificates of the clients are probably made like this side's own.
+            is_odd = any(own.lacks_digital_signature for own in read_certificates(pair.cert.content)[:1])
+            if is_odd or self._has_seen_odd_usage or (authorities and find_namesakes(authorities.content)):
+                from etcdkit.transport.tls.lenient import LenientContext  # the library is large
+
+                log_info(self._log, "using pyOpenSSL to verify clients as Go does", cert_file=pair.cert.path)
+                return LenientContext(context, pair, authorities, self._alpn)
+            trust(context, authorities)
+            context.verify_mode = ssl.CERT_REQUIRED
+        load_key_pair(context, pair.cert, pair.key, b"")
         context.set_alpn_protocols(self._alpn)
         # As in Go: one session ticket is enough for a client that reconnects.
         context.num_tickets = 1
-        if self.settings.wants_client_certificates:
-            _trust(context, authorities, ssl.Purpose.CLIENT_AUTH)
-            context.verify_mode = ssl.CERT_REQUIRED
         return context
 
     def _make_client(self, pair: KeyPair | None, authorities: PemFile | None, alpn: Sequence[str]) -> ClientContext:
-        context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_server = self._check_server
-        context.hostname_checks_common_name = False
-        self._set_common(context)
-        if alpn:
-            context.set_alpn_protocols(alpn)
+        context = make_context(authorities, verify=not self.settings.is_self_signed)
+        for each in context.with_fallbacks():
+            each.check_server = self._check_server
+            self._set_common(each)
+            if alpn:
+                each.set_alpn_protocols(alpn)
         if pair is not None:
-            load_key_pair(context, pair)
-        if self.settings.is_self_signed:
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE
-        else:
-            _trust(context, authorities, ssl.Purpose.SERVER_AUTH)
+            load_key_pair(context, without_added_cas(pair.cert), pair.key, b"")
         return context
 
-    def _check_server(self, tls: ssl.SSLObject) -> None:
-        check_allowed_name(self.settings, tls.getpeercert() or {})
+    def _check_server(self, certificate: Certificate, sent: Sequence[X509Fields]) -> None:
+        self.check_allowed_name(certificate)
         if self.revoked is not None:
-            self.revoked.check_server(sent_chain(tls))
+            self.revoked.check_server(sent)
 
     def _set_common(self, context: ssl.SSLContext) -> None:
         settings = self.settings
@@ -171,8 +194,6 @@ class Credentials:
         context.options |= ssl.OP_NO_RENEGOTIATION
         # Debian 12's Python sets this, and a connection that was cut would look like one that has ended.
         context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", ssl.Options(0))
-        # An intermediate CA may be the trust anchor, as in Go.
-        context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
         names = openssl_names(settings.cipher_suites or DEFAULT_SUITES)
         if not names:
             # Only suites of TLS 1.3 were named, or ones that OpenSSL no longer has: nothing is left for TLS 1.2.
@@ -209,19 +230,13 @@ class _FromFiles(Generic[ValueT]):
         return self._value
 
 
-class _Cached(Generic[ValueT]):
-    """A context, and what it was built from."""
+class _CurrentContext(ssl.SSLContext):
+    """Each connection is made by the context that `find` returns then. Settings of this object have no effect."""
 
-    def __init__(self) -> None:
-        self.context: ValueT | None = None
-        self.parts: tuple[object, ...] = ()
+    find: Callable[[], ssl.SSLContext]
 
-
-def _trust(context: ssl.SSLContext, authorities: PemFile | None, purpose: ssl.Purpose) -> None:
-    if authorities is None:
-        context.load_default_certs(purpose)
-    else:
-        load_authorities(context, authorities)
+    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
+        return self.find().wrap_bio(*arguments, **options)
 
 
 def _check_settings(settings: TlsSettings) -> None:

@@ -1,4 +1,4 @@
-"""Certificate, key and CA files: read once, checked, and loaded into SSL contexts from memory.
+"""Certificate, key and CA files: read once, and checked by loading them.
 
 Errors begin with Go's text, if Go has one, and name the file.
 """
@@ -7,20 +7,15 @@ from __future__ import annotations
 
 import logging
 import ssl
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from etcdkit.base.log import log_warn
-from etcdkit.base.pem import PEM_BYTES_MAX, as_file, read_blocks
+from etcdkit.base.pem import PEM_BYTES_MAX, PemFile, read_blocks
+from etcdkit.transport.dial.context import load_key_pair, trust
 
 
 class TlsFilesError(Exception):
     """The files are missing or not usable."""
-
-
-@dataclass(frozen=True, slots=True)
-class PemFile:
-    path: str
-    content: bytes = field(repr=False)  # In the strict form; empty if the file has no PEM.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,38 +36,26 @@ def read_key_pair(cert_file: str, key_file: str, log: logging.Logger) -> KeyPair
             raise TlsFilesError(f"tls: failed to find any PEM data in {kind} input ({file.path})")
         if label not in file.content:
             raise TlsFilesError(f"tls: found PEM data, but no {label[:-1].decode().lower()} ({file.path})")
-    load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), pair)
+    try:
+        # Never prompt on the terminal: a key with a password is an error, as in Go.
+        load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), pair.cert, pair.key, b"")
+    except OSError as error:
+        if b"ENCRYPTED" in pair.key.content:
+            raise TlsFilesError(f"tls: failed to parse private key: it is encrypted ({key_file})") from None
+        raise TlsFilesError(f"tls: {_reason(error)} ({cert_file}, {key_file})") from None
     return pair
 
 
 def read_authorities(path: str, log: logging.Logger) -> PemFile:
-    """Return a CA file that can be loaded. Raise TlsFilesError."""
+    """Return a CA file that can be loaded. Raise TlsFilesError. As in etcd, a file without certificates is valid."""
     file = _read_pem(path, log)
-    load_authorities(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), file)
-    return file
-
-
-def load_key_pair(context: ssl.SSLContext, pair: KeyPair) -> None:
-    """Raise TlsFilesError."""
-    cert, key = pair.cert, pair.key
     try:
-        with as_file(cert.content, fallback=cert.path) as certs, as_file(key.content, fallback=key.path) as keys:
-            # Never prompt on the terminal: a key with a password is an error, as in Go.
-            context.load_cert_chain(certs, keys, password=_refuse_password)
-    except _PasswordWanted:
-        raise TlsFilesError(f"tls: failed to parse private key: it is encrypted ({key.path})") from None
-    except OSError as error:
-        raise TlsFilesError(f"tls: {_reason(error)} ({cert.path}, {key.path})") from None
-
-
-def load_authorities(context: ssl.SSLContext, file: PemFile) -> None:
-    """Raise TlsFilesError. As in etcd, a file without certificates is valid: then no certificate is accepted."""
-    try:
-        with as_file(file.content, fallback=file.path) as path:
-            context.load_verify_locations(cafile=path)
+        trust(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), file)
     except OSError as error:
         if getattr(error, "reason", None) != "NO_CERTIFICATE_OR_CRL_FOUND":
-            raise TlsFilesError(f"{file.path}: {_reason(error)}") from None
+            raise TlsFilesError(f"{path}: {_reason(error)}") from None
+        return PemFile(path, b"")
+    return file
 
 
 def _read_pem(path: str, log: logging.Logger) -> PemFile:
@@ -92,18 +75,12 @@ def _read_pem(path: str, log: logging.Logger) -> PemFile:
     return PemFile(path, b"".join(intact))
 
 
-class _PasswordWanted(Exception):
-    pass
-
-
-def _refuse_password() -> str:
-    raise _PasswordWanted
-
-
 def _reason(error: OSError) -> str:
     if not isinstance(error, ssl.SSLError):
         return (error.strerror or str(error)).lower()
     if error.reason in ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
         return "private key does not match public key"
+    if error.reason in ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL"):
+        return "a key is too small: issue certificates with RSA keys of at least 2048 bits"
     # OpenSSL gives no reason if it cannot decode a block.
     return (error.reason or "malformed certificate or key").lower().replace("_", " ")

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import logging
 import os
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.log import log_warn
 from etcdkit.base.pem import read_blocks
-from etcdkit.transport.tls.chains import SentCertificate
+from etcdkit.base.x509 import X509Fields
 from etcdkit.transport.tls.connection import TlsRefused
 
 if TYPE_CHECKING:
@@ -52,17 +53,17 @@ class RevocationList:
             if serial in self._serials:
                 raise Revoked(f"transport: certificate serial {serial:x} revoked")
 
-    def check_server(self, chain: list[SentCertificate]) -> None:
+    def check_server(self, chain: Sequence[X509Fields]) -> None:
         """Like `check`, but only for certificates from the list's issuer: servers may have a CA of their own."""
         self._refresh()
         listed = [each for each in chain if each.serial in self._serials]
         self.check([each.serial for each in listed if self._may_have_issued(each)])
 
-    def _may_have_issued(self, certificate: SentCertificate) -> bool:
+    def _may_have_issued(self, certificate: X509Fields) -> bool:
         from cryptography import x509
 
         try:
-            return x509.load_pem_x509_certificate(certificate.pem.encode()).issuer == self._issuer
+            return x509.load_der_x509_certificate(certificate.der).issuer == self._issuer
         except ValueError:
             return True
 

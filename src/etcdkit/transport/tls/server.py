@@ -20,19 +20,23 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import ssl
+import re
 from collections.abc import Callable
-from typing import Any
+from contextlib import suppress
+from typing import Any, Final
 
 from etcdkit.base.log import log_debug, log_warn
+from etcdkit.transport.dial.names import alternative_names
+from etcdkit.transport.dial.reasons import logged_reason
 from etcdkit.transport.tls.addresses import check_address
-from etcdkit.transport.tls.allowed_names import check_allowed_name
 from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials
 from etcdkit.transport.tls.handshake_limiter import HandshakeLimiter
-from etcdkit.transport.tls.names import alternative_names
-from etcdkit.transport.tls.reasons import handshake_reason
-from etcdkit.transport.tls.sessions import ServerContext
+
+# The extension `server_name` in a ClientHello: its type, three nested lengths, and a name. It is only for the log.
+# Python's callback for it fails the handshake if the name is not ASCII.
+_SERVER_NAME: Final = re.compile(rb"(?=\0\0\0(.)\0(.)\0\0(.)(.{1,250}))", re.DOTALL)
+HELLO_BYTES_MAX: Final = 4096
 
 
 class TlsServer:
@@ -49,107 +53,73 @@ class TlsServer:
         endpoint: str = "client",
     ) -> None:
         """`endpoint` is the log's name for the listening side: "client" or "peer"."""
-        self._credentials = credentials
-        self._limiter = limiter
-        self._loop = loop
-        self._log = log
-        self._refusal_text = f"rejected connection on {endpoint} endpoint"
-        self._checks_addresses = checks_addresses and not credentials.settings.skip_client_san_verification
+        self.credentials = credentials
+        self.limiter = limiter
+        self.loop = loop
+        self.log = log
+        self.refusal_text = f"rejected connection on {endpoint} endpoint"
+        self.checks_addresses = checks_addresses and not credentials.settings.skip_client_san_verification
         self.unfinished: set[_Accepted] = set()  # Connections whose handshake has not ended.
 
     def connection(self, make_app: Callable[[], asyncio.Protocol]) -> TlsConnection:
         """Return the protocol of a connection that was just accepted."""
-        accepted = _Accepted(self, make_app)
-        accepted.connection = TlsConnection(self._loop, accepted, is_server=True)
-        return accepted.connection
+        return _Accepted(self, make_app)
 
     def close(self) -> None:
         """Close the connections whose handshake has not ended."""
         for accepted in sorted(self.unfinished, key=id):
-            accepted.drop()
-
-    # -- used by _Accepted
-
-    def context(self) -> ssl.SSLContext:
-        return self._credentials.server_context()
-
-    def may_shake(self, connection: TlsConnection) -> bool:
-        return self._limiter.enter(connection)
-
-    def leave(self, connection: TlsConnection) -> None:
-        self._limiter.leave(connection)
-
-    def check(self, connection: TlsConnection) -> Callable[[], None] | None:
-        tls = connection.get_extra_info("ssl_object")
-        certificate: dict[str, Any] = tls.getpeercert() or {}
-        assert isinstance(tls.context, ServerContext)
-        serials = tls.context.note_handshake(tls)
-        check_allowed_name(self._credentials.settings, certificate)
-        later: Callable[[], None] | None = None
-        if self._checks_addresses and certificate:
-            address = (connection.get_extra_info("peername") or ("",))[0]
-            later = check_address(certificate, str(address))
-        if self._credentials.revoked is not None and certificate:
-            self._credentials.revoked.check(serials)
-        return later
-
-    def log_refusal(self, connection: TlsConnection, error: BaseException) -> None:
-        tls = connection.get_extra_info("ssl_object")
-        fields: dict[str, object] = {}
-        certificate = _certificate_of(tls)
-        if certificate:
-            names = alternative_names(certificate)
-            fields = {"ip_addresses": names.addresses, "dns_names": names.dns}
-        peer = connection.get_extra_info("peername")
-        where = f"{peer[0].removeprefix('::ffff:')}:{peer[1]}" if isinstance(peer, tuple) else ""
-        name = getattr(tls, "server_name", "")
-        reason = handshake_reason(error)
-        # Port scanners and health checks that connect and close at once must not fill the log.
-        log = log_debug if reason == "EOF" else log_warn
-        log(self._log, self._refusal_text, remote_addr=where, server_name=name, **fields, error=reason)
+            accepted.abort()
 
 
-def _certificate_of(tls: ssl.SSLObject | None) -> dict[str, Any]:
-    try:
-        found: Any = tls.getpeercert() if tls is not None else None
-    except ValueError:  # the handshake has not ended
-        return {}
-    return found or {}
-
-
-class _Accepted:
-    """A connection of a server, as its TlsConnection sees it. Implements `connection.Party`."""
-
+class _Accepted(TlsConnection):
     def __init__(self, server: TlsServer, make_app: Callable[[], asyncio.Protocol]) -> None:
+        super().__init__(server.loop, make_app)
         self._server = server
-        self._make_app = make_app
-        self.connection: TlsConnection | None = None
+        self._server_name = ""
         server.unfinished.add(self)
 
-    def begin(self, connection: TlsConnection, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO) -> ssl.SSLObject:
-        return self._server.context().wrap_bio(incoming, outgoing, server_side=True)
+    def _begin(self, first_bytes: bytes) -> None:
+        for whole, entries, length, rest in _SERVER_NAME.findall(first_bytes, 0, HELLO_BYTES_MAX):
+            if whole[0] == entries[0] + 2 == length[0] + 5:
+                self._server_name = str(rest[: length[0]], errors="replace")
+                break
+        try:
+            context = self._server.credentials.server_context()
+        except Exception as error:
+            self._give_up(error)
+            return
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        if self._server.limiter.enter(self):
+            self._shake()
+        else:
+            self._raw.pause_reading()
 
-    def may_shake(self, connection: TlsConnection) -> bool:
-        return self._server.may_shake(connection)
+    def _check(self) -> Callable[[], None] | None:
+        tls: Any = self._tls
+        credentials, serials, certificate = self._server.credentials, tls.context.note_handshake(tls), tls.getpeercert()
+        credentials.check_allowed_name(certificate or {})
+        later: Callable[[], None] | None = None
+        if self._server.checks_addresses and certificate:
+            later = check_address(certificate, str((self.get_extra_info("peername") or ("",))[0]))
+        if credentials.revoked is not None and certificate:
+            credentials.revoked.check(serials)
+        return later
 
-    def check(self, connection: TlsConnection) -> Callable[[], None] | None:
-        return self._server.check(connection)
-
-    def opened(self, connection: TlsConnection) -> asyncio.Protocol:
-        self._leave(connection)
-        return self._make_app()
-
-    def failed(self, connection: TlsConnection, error: BaseException) -> None:
-        self._leave(connection)
-        self._server.log_refusal(connection, error)
-
-    def drop(self) -> None:
-        if self.connection is not None:
-            self.connection.abort()
-
-    def _leave(self, connection: TlsConnection) -> None:
-        self._server.unfinished.discard(self)
-        self._server.leave(connection)
-        # Break the reference cycle, so that the memory of a handshake is freed at once and not by the garbage
-        # collector.
-        self.connection = None
+    def _ended(self, error: BaseException | None) -> None:
+        server = self._server
+        server.unfinished.discard(self)
+        server.limiter.leave(self)
+        if error is None:
+            return
+        server.credentials.note_refusal(error)
+        fields: dict[str, object] = {}
+        with suppress(ValueError):  # the handshake has not ended
+            if certificate := self._tls and self._tls.getpeercert():
+                names = alternative_names(certificate)
+                fields = {"ip_addresses": names.addresses, "dns_names": names.dns}
+        peer = self.get_extra_info("peername")
+        where = f"{peer[0].removeprefix('::ffff:')}:{peer[1]}" if isinstance(peer, tuple) else ""
+        reason = logged_reason(error)
+        # Port scanners and health checks that connect and close at once must not fill the log.
+        log = log_debug if reason == "EOF" else log_warn
+        log(server.log, server.refusal_text, remote_addr=where, server_name=self._server_name, **fields, error=reason)

@@ -20,26 +20,18 @@ import ssl
 import time
 from typing import Final
 
-from etcdkit.transport.tls.chains import chain_expiry, sent_chain
+from etcdkit.base.x509 import CLIENT_AUTH
+from etcdkit.transport.dial.chains import check_chain, read_chains
 from etcdkit.transport.tls.connection import TlsRefused
 
 # Different client certificates that one context remembers, in about 3 MB. Then it is replaced.
 CERTIFICATES_MAX: Final = 10_000
 
 
-class ServerSide(ssl.SSLObject):
-    """A handshake on the server side, with the host name that the client asked for (SNI): Python does not keep it."""
-
-    server_name = ""
-
-
 class ServerContext(ssl.SSLContext):
     """See the top of the file."""
 
-    sslobject_class = ServerSide
-
     def __init__(self, protocol: int) -> None:
-        self.sni_callback = _keep_server_name
         self._serials: dict[bytes, list[int]] = {}  # By the hash of the client's certificate.
         self._expires_at = math.inf
 
@@ -49,19 +41,16 @@ class ServerContext(ssl.SSLContext):
         return time.time() >= self._expires_at or len(self._serials) >= CERTIFICATES_MAX
 
     def note_handshake(self, tls: ssl.SSLObject) -> list[int]:
-        """Remember a finished handshake; return the serial numbers of the client's chain. Raise TlsRefused."""
+        """Remember a finished handshake; return the serial numbers of the client's chain. Raise an SSLError."""
         certificate = tls.getpeercert(binary_form=True)
         if certificate is None:
             return []
         key = hashlib.sha256(certificate).digest()
         if not tls.session_reused:
-            self._expires_at = min(self._expires_at, chain_expiry(tls))
-            self._serials[key] = [each.serial for each in sent_chain(tls)]
+            sent, verified = read_chains(tls)
+            check_chain(verified, CLIENT_AUTH)
+            self._expires_at = min(self._expires_at, *(each.expiry for each in verified))
+            self._serials[key] = [each.serial for each in sent]
         elif key not in self._serials:
             raise TlsRefused("tls: the resumed session has no verified certificate chain")
         return self._serials[key]
-
-
-def _keep_server_name(tls: ssl.SSLObject, name: str | None, _: ssl.SSLContext) -> None:
-    if isinstance(tls, ServerSide):
-        tls.server_name = name or ""

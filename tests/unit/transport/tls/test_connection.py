@@ -20,6 +20,12 @@ from tests.unit.transport.tls.secure import LOG, Echo, Silent, secure, settings_
 LARGE = bytes(range(256)) * 16_384  # 4 MiB
 
 
+@pytest.fixture(autouse=True, params=["ssl", "pyOpenSSL"])
+def library_of_the_server(request, monkeypatch):
+    if request.param == "pyOpenSSL":
+        monkeypatch.setattr("etcdkit.transport.tls.credentials.find_namesakes", lambda pem: [pem])
+
+
 def test_bytes_go_both_ways_whole(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with secure(settings_of(tmp_path)) as made:
@@ -30,6 +36,19 @@ def test_bytes_go_both_ways_whole(tmp_path: Path) -> None:
             assert await client.wait_received(len(LARGE) + 9) == b"first" + LARGE + b"last"
             client.transport.close()
             await asyncio.wait_for(made.served[0].lost.wait(), PATIENCE_SECONDS)
+
+    uvloop.run(scenario())
+
+
+def test_small_records_that_arrive_together_are_all_delivered(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with secure(settings_of(tmp_path)) as made:
+            client = await made.client.connect("127.0.0.1", made.port, Silent)
+            for byte in (b"a", b"b", b"c"):
+                client.transport.write(byte)
+
+            assert await client.wait_received(3) == b"abc"
+            client.transport.abort()
 
     uvloop.run(scenario())
 
@@ -137,6 +156,7 @@ def test_the_other_sides_common_name(tmp_path: Path) -> None:
             await client.wait_received(1)
 
             assert made.served[0].transport.get_extra_info("common_name") == "member"
+            assert made.served[0].transport.get_extra_info("sslcontext")
             assert made.served[0].transport.get_extra_info("peername")[0] == "127.0.0.1"
             assert made.served[0].transport.get_extra_info("nothing", 7) == 7
             client.transport.abort()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import ssl
 import threading
 from dataclasses import replace
 from pathlib import Path
@@ -125,6 +126,28 @@ def test_refusals_are_logged(tmp_path: Path) -> None:
     }
 
 
+def test_a_server_name_that_is_not_ascii_is_logged_as_text(tmp_path: Path) -> None:
+    output, outgoing = Lines(), ssl.MemoryBIO()
+    log = logger_to(output)
+    with pytest.raises(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(
+            ssl.MemoryBIO(), outgoing, server_hostname="abc.x"
+        ).do_handshake()
+
+    async def scenario() -> None:
+        async with secure(settings_of(tmp_path), log=log) as made:
+            reader, writer = await asyncio.open_connection("127.0.0.1", made.port)
+            writer.write(outgoing.read().replace(b"abc.x", b"\xc3\xa9\xff.x"))
+            assert await reader.readexactly(1) == b"\x16"  # the handshake goes on
+            writer.write(b"no record")
+            await reader.read()
+            writer.close()
+
+    uvloop.run(scenario())
+    close_logger(log)
+    assert [record["server-name"] for record in output.records()] == ["\xe9\ufffd.x"]
+
+
 def test_a_handshake_leaves_nothing_for_the_collector(tmp_path: Path) -> None:
     """Collections are rare in a member: what pointed to itself would pile up under a flood of handshakes."""
 
@@ -135,7 +158,8 @@ def test_a_handshake_leaves_nothing_for_the_collector(tmp_path: Path) -> None:
                 while not made.served:
                     await asyncio.sleep(0)
             connection = made.served[0].transport
-            assert all(connection is not value for value in vars(connection._party).values())
+            assert all(connection is not value for value in vars(connection).values())
+            assert not made.server.unfinished
 
     uvloop.run(scenario())
 

@@ -6,19 +6,17 @@ A member is reached at the endpoint that was given for it; otherwise, at the add
 from __future__ import annotations
 
 import asyncio
-import http.client
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
-from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
+from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
-from etcdkit.client.tls import default_context
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -55,31 +53,17 @@ class Forwarder:
                 yield message
 
     async def read_metrics(self, member: rpc.Member) -> str:
-        address = await self._address_of(member)
-        return await asyncio.to_thread(self._fetch_metrics, address)
+        address, context = await self._address_of(member), self._session.make_ssl_context()
+        try:
+            answer = await asyncio.to_thread(fetch_metrics, address, context, seconds=LOOK_SECONDS_MAX)
+        except NoMetrics:
+            return ""
+        return answer.body.decode(errors="replace")
 
     async def close(self) -> None:
         """Close all connections."""
         for client in (self._cluster, *self._members.values()):
             await client.close()
-
-    def _fetch_metrics(self, address: str) -> str:
-        """Return the text of /metrics; empty if there is none. Blocks."""
-        context = self._session.make_ssl_context()
-        url = urlsplit(address if "://" in address else f"{'https' if context else 'http'}://{address}")
-        connection: http.client.HTTPConnection
-        if url.scheme == "https":
-            context = context or default_context()
-            connection = http.client.HTTPSConnection(url.netloc, timeout=LOOK_SECONDS_MAX, context=context)
-        else:
-            connection = http.client.HTTPConnection(url.netloc, timeout=LOOK_SECONDS_MAX)
-        try:
-            connection.request("GET", "/metrics")
-            return connection.getresponse().read().decode(errors="replace")
-        except (OSError, http.client.HTTPException):
-            return ""
-        finally:
-            connection.close()
 
     async def _client_of(self, member: rpc.Member | None) -> AsyncRpcClient:
         if member is None:

@@ -8,10 +8,13 @@ addresses       compared by value, not as text
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 Certificate = Mapping[str, Any]
+
+_HOST_NAME: Final = re.compile(r"\w[\w-]*(\.\w[\w-]*)*", re.ASCII)
 
 
 class AlternativeNames(NamedTuple):
@@ -44,7 +47,12 @@ def is_name_valid(certificate: Certificate, host: str) -> bool:
     address = _read_address(bare)
     if address is not None:
         return any(_read_address(each) == address for each in names.addresses)
-    return any(_matches(pattern, host) for pattern in names.dns)
+    return any(_matches(pattern.lower(), host.lower()) for pattern in names.dns if pattern.isascii())
+
+
+def mismatch_text(host: str) -> str:
+    """Return OpenSSL's text for a certificate that is not valid for `host`."""
+    return f"{'IP address' if _read_address(host) else 'Hostname'} mismatch, certificate is not valid for '{host}'."
 
 
 def _read_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
@@ -56,10 +64,7 @@ def _read_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | 
 
 
 def _matches(pattern: str, host: str) -> bool:
-    pattern, host = pattern.lower().removesuffix("."), host.lower().removesuffix(".")
-    if not pattern or not host:
-        return False
-    patterns, labels = pattern.split("."), host.split(".")
-    if len(patterns) != len(labels) or not all(labels):
-        return False
-    return patterns[1:] == labels[1:] and (patterns[0] == labels[0] or (patterns[0] == "*" and len(patterns) > 1))
+    name = host.removesuffix(".")
+    if not (_HOST_NAME.fullmatch(name) and _HOST_NAME.fullmatch(pattern.removeprefix("*."))):
+        return bool(name) and pattern == host
+    return pattern in (name, "*." + name.partition(".")[2])
