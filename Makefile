@@ -39,6 +39,7 @@ check: dev            ## style, types, import floors, generated code
 	.venv/bin/ruff check .
 	.venv/bin/ruff format --check .
 	.venv/bin/mypy
+	.venv/bin/python tools/check_docs_types.py
 	.venv/bin/lint-imports
 	.venv/bin/python tools/generate_pb.py --check
 	.venv/bin/python tools/generate_sync_client.py --check
