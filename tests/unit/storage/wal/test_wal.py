@@ -482,9 +482,10 @@ def test_the_next_segment_waits_for_room_until_the_cut(tmp_path):
         wal = Wal.create(str(disk.path / "wal"), b"meta", segment_bytes=MIB)
         disk.leave_free(MIB // 2)
         put(wal, 1, size=700_000)
+        put(wal, 2)
         assert disk.free_bytes == MIB // 2
         disk.leave_free(4 * MIB)
-        put(wal, 2)
+        put(wal, 3)
         assert disk.free_bytes == 3 * MIB
         wal.close()
 
