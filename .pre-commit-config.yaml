@@ -19,6 +19,12 @@ repos:
         language: system
         pass_filenames: false
         files: \.(py|pyi|toml)$
+      - id: docs-types
+        name: types of the code in the docs
+        entry: .venv/bin/python tools/check_docs_types.py
+        language: system
+        pass_filenames: false
+        files: \.(py|md)$
       - id: lint-imports
         name: import floors
         entry: .venv/bin/lint-imports

@@ -72,8 +72,11 @@ is_done() { [ "$(cat ".venv/.etcdkit-$1" 2>/dev/null)" = "$2" ]; }
 mark_done() { echo "$2" >".venv/.etcdkit-$1"; }
 pip() { .venv/bin/python -m pip -q --disable-pip-version-check "$@"; }
 
-libraries=$(hash_of pyproject.toml src/etcdkit/base/version.py)
-if ! is_done dev "$libraries" && ! is_done "$want" "$libraries"; then
+install_libraries() {
+  libraries=$(hash_of pyproject.toml src/etcdkit/base/version.py)
+  if is_done dev "$libraries" || is_done "$want" "$libraries"; then
+    return
+  fi
   extra='[server]'
   [ "$want" = dev ] && extra='[dev]'
   echo "installing the libraries of etcdkit$extra into .venv"
@@ -84,7 +87,11 @@ if ! is_done dev "$libraries" && ! is_done "$want" "$libraries"; then
   # Not pip's build: it begins from nothing each time.
   ETCDKIT_NO_EXTENSIONS=1 pip install --editable ".$extra"
   mark_done "$want" "$libraries"
-fi
+}
+# Beside the build, which needs none of them. A build that fails waits for it, too.
+install_libraries &
+installing=$!
+trap wait EXIT
 
 # The compilers have an environment of their own, as under pip, so they make the same code. Their output stays there.
 compilers=$(.venv/bin/python tools/compiled.py requirements)
@@ -108,6 +115,7 @@ if ! is_done extensions "$sources" || [ $pure = 0 -a ! -f build/compiled-sources
   [ $pure = 1 ] || .venv/bin/python tools/compiled.py note
   mark_done extensions "$sources"
 fi
+wait $installing
 if [ $pure = 1 ]; then
   echo 'etcdkit runs uncompiled, at about half its speed: `make build` compiles it, in three minutes' >&2
 fi

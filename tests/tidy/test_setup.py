@@ -42,13 +42,13 @@ def set_up(tmp_path: Path):
         environment |= variables | {"PYTHON": str(python)}
         command = [tmp_path / "tools" / "setup.sh", want]
         said = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stderr
-        return (tmp_path / "steps").read_text().split() + ["uncompiled"] * ("`make build`" in said)
+        return sorted((tmp_path / "steps").read_text().split()) + ["uncompiled"] * ("`make build`" in said)
 
     return run
 
 
 def test_a_first_run_compiles_only_the_binding_and_no_step_is_repeated(set_up, tmp_path: Path) -> None:
-    assert set_up("run") == ["libraries", "binding", "uncompiled"]
+    assert set_up("run") == ["binding", "libraries", "uncompiled"]
     assert set_up("run") == ["uncompiled"]
     assert set_up("run", ETCDKIT_PURE="0") == ["mypyc"]
     assert set_up("dev") == ["libraries"]
