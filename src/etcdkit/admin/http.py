@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import io
 import socket
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from http.client import BadStatusLine, HTTPException, HTTPResponse, IncompleteRead
 from math import inf
@@ -21,7 +21,7 @@ from etcdkit.base.go_text import quote
 from etcdkit.embed.settings.urls import Url, split_host_port
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
-from etcdkit.transport.http1.request_head import format_head
+from etcdkit.transport.http1.request_head import HttpAnswer, format_head
 
 if TYPE_CHECKING:
     import ssl
@@ -62,15 +62,7 @@ class HttpMessage(NamedTuple):
     body: bytes | None = None
 
 
-class V2Response(NamedTuple):
-    """A whole answer."""
-
-    status: int
-    headers: Mapping[str, str] = {}  # Names in lower case; of equal ones the last.
-    body: bytes = b""
-
-
-def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> V2Response:
+def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> HttpAnswer:
     """Send a request to the server of `url`; return its answer, whatever its status. Raise NoResponse, TimeoutError."""
     connection = _connect(url, limits)
     if url.is_secure:
@@ -192,7 +184,7 @@ class _Incoming(io.RawIOBase):
         return count
 
 
-def _read_answer(connection: socket.socket, limits: Limits) -> V2Response:
+def _read_answer(connection: socket.socket, limits: Limits) -> HttpAnswer:
     incoming = _Incoming(connection, limits)
     with HTTPResponse(cast(socket.socket, incoming)) as response:
         try:
@@ -203,7 +195,7 @@ def _read_answer(connection: socket.socket, limits: Limits) -> V2Response:
             raise _broken(str(error)) from None
         incoming.has_head = True
         headers = {name.lower(): value for name, value in response.getheaders()}
-        return V2Response(response.status, headers, _read_body(response))
+        return HttpAnswer(response.status, headers, _read_body(response))
 
 
 def _read_body(response: HTTPResponse) -> bytes:

@@ -7,9 +7,10 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.admin.http import HttpMessage, Limits, NoResponse, V2Response, exchange
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import Url
+from etcdkit.transport.http1.request_head import HttpAnswer
 
 if TYPE_CHECKING:
     import ssl
@@ -40,8 +41,16 @@ def parse_metrics(body: bytes) -> dict[str, dict[str, float]]:
     return metrics
 
 
-def fetch_metrics(text: str, context: ssl.SSLContext | None, *, seconds: float) -> V2Response:
+def fetch_metrics(text: str, context: ssl.SSLContext | None, *, seconds: float) -> HttpAnswer:
     """Return the response of the endpoint `text`, also with an error status. Raise NoMetrics."""
+    try:
+        return fetch_page(text, "/metrics", context, seconds=seconds)
+    except (NoResponse, TimeoutError) as error:
+        raise NoMetrics(f"fetch error: {error}") from None
+
+
+def fetch_page(text: str, path: str, context: ssl.SSLContext | None, *, seconds: float) -> HttpAnswer:
+    """Return any page of the endpoint `text`. Raise NoResponse, TimeoutError."""
     endpoint = Endpoint(text)
     scheme = "https" if endpoint.uses_tls(context is not None) else "http"
     if endpoint.network == "unix":
@@ -56,7 +65,4 @@ def fetch_metrics(text: str, context: ssl.SSLContext | None, *, seconds: float) 
         chosen.set_alpn_protocols(["http/1.1"])  # gRPC clients share the context, and choose HTTP/2 at each connect
         return chosen, host
 
-    try:
-        return exchange(url, HttpMessage("GET", "/metrics"), limits=Limits(until, until, inf), tls=tls)
-    except (NoResponse, TimeoutError) as error:
-        raise NoMetrics(f"fetch error: {error}") from None
+    return exchange(url, HttpMessage("GET", path), limits=Limits(until, until, inf), tls=tls)

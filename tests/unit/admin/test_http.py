@@ -11,9 +11,10 @@ from time import monotonic
 
 import pytest
 
-from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
 from etcdkit.client.tls import default_context
 from etcdkit.embed.settings.urls import parse_url
+from etcdkit.transport.http1.request_head import HttpAnswer
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
@@ -27,7 +28,7 @@ def no_tls(host: str) -> tuple[object, str]:
     raise AssertionError(host)
 
 
-def fetch(url: str, limits: Limits = NO_LIMITS) -> V2Response:
+def fetch(url: str, limits: Limits = NO_LIMITS) -> HttpAnswer:
     tls: TlsMaker = no_tls  # type: ignore[assignment]
     return exchange(parse_url(url), HttpMessage("GET", "/x?a=b"), limits=limits, tls=tls)
 
@@ -41,8 +42,8 @@ def failure(url: str, limits: Limits = NO_LIMITS) -> tuple[str, bool]:
 def test_answers_with_and_without_a_length() -> None:
     chunked = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"
     with member_with(answer(b"abc", X_Etcd_Index="7"), b"HTTP/1.1 200 OK\r\n\r\nabc", chunked) as member:
-        assert fetch(member.url) == V2Response(200, {"content-length": "3", "x-etcd-index": "7"}, b"abc")
-        assert fetch(member.url) == V2Response(200, {}, b"abc")
+        assert fetch(member.url) == HttpAnswer(200, {"content-length": "3", "x-etcd-index": "7"}, b"abc")
+        assert fetch(member.url) == HttpAnswer(200, {}, b"abc")
         assert fetch(member.url).body == b"abc"
     assert member.requests == ["GET /x?a=b"] * 3
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.client import ClientError
+from etcdkit.transport.http1.request_head import HttpAnswer
 
 
-def read_record(answer: V2Response) -> dict[str, Any]:
+def read_record(answer: HttpAnswer) -> dict[str, Any]:
     """Return the JSON object of an answer. Raise ClientError."""
     text = answer.body.decode("utf-8", "replace")
     try:
@@ -24,13 +24,13 @@ def read_record(answer: V2Response) -> dict[str, Any]:
     return record
 
 
-def check_status(answer: V2Response, *expected: int) -> None:
+def check_status(answer: HttpAnswer, *expected: int) -> None:
     """Raise ClientError unless the status is one of these."""
     if answer.status not in expected:
         raise ClientError(f"unexpected status code {answer.status}")
 
 
-def check_message(answer: V2Response, *expected: int) -> None:
+def check_message(answer: HttpAnswer, *expected: int) -> None:
     """Raise the error in the body unless the status is one of these."""
     if answer.status not in expected:
         raise ClientError(str(read_record(answer).get("message", "")))

@@ -19,9 +19,10 @@ from time import monotonic
 from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
-from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, V2Response, exchange
+from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
 from etcdkit.base.go_text import quote as quote_bytes
 from etcdkit.embed.settings.urls import Url, UrlError, parse_url
+from etcdkit.transport.http1.request_head import HttpAnswer
 
 REDIRECTIONS_MAX: Final = 10
 # Characters that Go's net/url does not escape in a path, besides letters, digits and -_.~
@@ -99,7 +100,7 @@ class ClientV2:
             self.endpoints = sorted(endpoints, key=lambda endpoint: os.urandom(8))
             self._first = 0
 
-    def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> V2Response:
+    def ask(self, request: V2ClientRequest, until: float = inf, *, is_sent_once: bool = False) -> HttpAnswer:
         """Return the first answer. `until` is a time of time.monotonic. Raise ClientError."""
         errors: list[ClientError] = []
         for distance in range(len(self.endpoints)):
@@ -118,7 +119,7 @@ class ClientV2:
             return answer
         raise ClusterUnavailable(errors)
 
-    def _ask_member(self, endpoint: str, request: V2ClientRequest, until: float) -> V2Response:
+    def _ask_member(self, endpoint: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         try:
             answer = self._follow(endpoint, request, until)
         except NoResponse as error:
@@ -129,7 +130,7 @@ class ClientV2:
             raise ClientError(f"client: etcd member {endpoint} has no leader")
         raise ClientError(f"client: etcd member {endpoint} returns server error [{_phrase(answer.status)}]")
 
-    def _follow(self, endpoint: str, request: V2ClientRequest, until: float) -> V2Response:
+    def _follow(self, endpoint: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         """Return the answer after following all redirects."""
         target = parse_url(endpoint)
         path = target.path.rstrip("/") + quote(os.fsencode(request.path), safe=PATH_SAFE)
@@ -150,7 +151,7 @@ class ClientV2:
             path = (target.path or "/") + query[1] + query[2]
         raise ClientError("client: too many redirects")
 
-    def _send(self, endpoint: str, target: Url, path: str, request: V2ClientRequest, until: float) -> V2Response:
+    def _send(self, endpoint: str, target: Url, path: str, request: V2ClientRequest, until: float) -> HttpAnswer:
         if self.trace is not None:
             body = "" if request.body is None else f" -d {quote_bytes(request.body)}"
             self.trace(f"cURL Command: curl -X {request.method} {target.scheme}://{target.host}{path}{body}")

@@ -10,9 +10,9 @@ from posixpath import normpath
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlencode
 
-from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import FORM, ClientError, ClientV2, V2ClientRequest
+from etcdkit.transport.http1.request_head import HttpAnswer
 
 KEYS_PATH: Final = "/v2/keys"
 INVALID_JSON: Final = "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint"
@@ -146,7 +146,7 @@ def _with_form(method: str, key: str, form: dict[str, str], ttl: int) -> V2Clien
     return V2ClientRequest(method, _path(key), body=body, content_type=FORM)
 
 
-def _read_event(answer: V2Response) -> KeyEvent:
+def _read_event(answer: HttpAnswer) -> KeyEvent:
     if answer.status in (200, 201) and not answer.body:
         raise ClientError(EMPTY_BODY)
     try:

@@ -10,11 +10,12 @@ standard library. httptools would keep any amount, so the parser limits what an 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from math import inf
-from typing import Final, NamedTuple
+from typing import Final
 
 import httptools
+
+from etcdkit.transport.http1.request_head import HttpAnswer as HttpAnswer
 
 # As much as our own server takes (transport.http1.server).
 HEAD_BYTES_MAX: Final = 64 * 1024
@@ -25,18 +26,6 @@ CUT_OFF_TEXT: Final = "unexpected EOF: the connection was closed before the answ
 
 class HttpFailed(OSError):
     """The other side answered with what is no HTTP, or with too much of it; or the URL is none that can be asked."""
-
-
-class HttpAnswer(NamedTuple):
-    """A whole answer."""
-
-    status: int
-    headers: Mapping[str, str] = {}  # Names in lower case; of equal ones the last.
-    body: bytes = b""
-
-    @property
-    def text(self) -> str:
-        return self.body.decode("utf-8", "replace").strip()
 
 
 class AnswerParser:

@@ -1,8 +1,21 @@
-"""Formats the head of a request for all HTTP/1.1 clients. It needs no library, since etcdctl uses it too."""
+"""What all HTTP/1.1 clients share: the head of a request, and a whole response. It needs no library (for etcdctl)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+
+class HttpAnswer(NamedTuple):
+    """A whole answer."""
+
+    status: int
+    headers: Mapping[str, str] = {}  # Names in lower case; of equal ones the last.
+    body: bytes = b""
+
+    @property
+    def text(self) -> str:
+        return self.body.decode("utf-8", "replace").strip()
 
 
 def format_head(method: str, target: str, fields: Iterable[tuple[str, str]]) -> bytes:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.admin.http import V2Response
 from etcdkit.cli.etcdctl2.answers import check_message, check_status, read_record, read_strings
 from etcdkit.cli.etcdctl2.client import ClientError
+from etcdkit.transport.http1.request_head import HttpAnswer
 
 
 @pytest.mark.parametrize(
@@ -21,12 +21,12 @@ from etcdkit.cli.etcdctl2.client import ClientError
 )
 def test_what_is_no_record(body: bytes, text: str) -> None:
     with pytest.raises(ClientError) as error:
-        read_record(V2Response(200, {}, body))
+        read_record(HttpAnswer(200, {}, body))
     assert str(error.value) == text
 
 
 def test_unexpected_answers() -> None:
-    refused = V2Response(409, {}, b'{"message":"no"}')
+    refused = HttpAnswer(409, {}, b'{"message":"no"}')
     with pytest.raises(ClientError, match="^unexpected status code 409$"):
         check_status(refused, 200, 201)
     with pytest.raises(ClientError, match="^no$"):
