@@ -7,12 +7,11 @@ anything else                         > "rpc error: code = Unavailable desc = ..
 
 from __future__ import annotations
 
-import os
-import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, INVALID_ARGUMENT, UNAVAILABLE, EtcdError
+from etcdkit.transport.dial.reasons import grpc_dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT
 
 if TYPE_CHECKING:
@@ -75,31 +74,8 @@ def call_reason(error: EtcdError, address: str) -> str:
 
 def dial_error(address: str, network: str, cause: BaseException | None) -> EtcdError:
     """Return the error for a failed connection, with the text of Go's dialer."""
-    dialing = f"Error while dialing dial {network}"
-    if cause is not None and hasattr(cause, "library") and hasattr(cause, "reason"):
-        # An ssl.SSLError, recognized without the ssl module, which is only loaded if TLS is used.
-        reason = handshake_reason(cause.reason, getattr(cause, "verify_message", ""))
-        text = f"authentication handshake failed: {reason}"
-    elif isinstance(cause, UnicodeError | socket.gaierror):
-        reason = f"lookup {address.rpartition(':')[0]}: no such host"
-        text = f"{dialing}: {reason}"
-    elif not isinstance(cause, TimeoutError) and (number := find_errno(cause)) > 0:
-        reason = os.strerror(number).lower()
-        text = f"{dialing} {address}: connect: {reason}"
-    else:
-        is_late = isinstance(cause, TimeoutError)
-        reason = "i/o timeout" if is_late else getattr(cause, "strerror", None) or str(cause) or type(cause).__name__
-        text = f"{dialing} {address}: {reason}"
-    return with_reason(EtcdError(f'connection error: desc = "transport: {text}"', UNAVAILABLE), f"{reason}: {address}")
-
-
-def find_errno(cause: BaseException | None) -> int:
-    """Return the system's number of an error, or 0. asyncio has texts of its own, and puts those of a host with several
-    addresses into one error without a number."""
-    if not isinstance(cause, OSError):
-        return 0
-    first = str(cause).partition("[Errno ")[2].partition("]")[0]
-    return cause.errno or (int(first) if first.isdecimal() else 0)
+    text, reason = grpc_dial_text(address, network, cause)
+    return with_reason(EtcdError(text, UNAVAILABLE), f"{reason}: {address}")
 
 
 def preface_error(cause: BaseException | None, address: str) -> EtcdError:
@@ -107,21 +83,10 @@ def preface_error(cause: BaseException | None, address: str) -> EtcdError:
     reason = "EOF" if cause is None else getattr(cause, "strerror", None) or str(cause)
     if isinstance(cause, TimeoutError):
         reason = "i/o timeout"
-    elif cause is not None and hasattr(cause, "reason"):  # an ssl.SSLError: for example, a certificate is missing
-        reason = handshake_reason(cause.reason, "")
+    elif is_from_openssl(cause):  # for example, a certificate is missing
+        reason = handshake_reason(cause)
     error = EtcdError(f'connection error: desc = "error reading server preface: {reason}"', UNAVAILABLE)
     return with_reason(error, f"{'no etcd answers' if reason == 'EOF' else reason}: {address}")
-
-
-def handshake_reason(reason: str | None, verify_message: str) -> str:
-    """Return why a TLS handshake failed; common reasons have Go's wording."""
-    if "issuer certificate" in verify_message or "self-signed" in verify_message:
-        return "x509: certificate signed by unknown authority"
-    if verify_message:
-        return f"x509: {verify_message}"
-    words = (reason or "handshake failure").lower().replace("_", " ")
-    head, alert, rest = words.partition(" alert ")
-    return f"remote error: tls: {rest}" if alert and head in ("sslv3", "tlsv1", "tlsv13") else f"tls: {words}"
 
 
 def closed_error() -> EtcdError:
