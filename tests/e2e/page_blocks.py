@@ -29,8 +29,7 @@ ELSEWHERE: Final = {
 # Blocks that no test runs as they stand, by their beginning, and why.
 NOT_RUN: Final = {
     "make run ": "compiles for minutes, as `make dev` does before all tests",
-    "pip install . ": "compiles for minutes, as `make dev` does before all tests",
-    "pip install '.[server]'": "the same",
+    "ETCDKIT_PURE=1 pip install . ": "compiles for minutes, as `make dev` does before all tests",
     "pip install 'etcdkit[server] @ git+": "the same, and its address is an example",
     'pip install "$(ls dist/': "needs the wheels of `make wheels`, which take minutes; `make wheel-test` installs them",
     "python3 -m venv /opt/etcdkit": "needs such a wheel, too",
