@@ -38,6 +38,9 @@ SENDS_AT_ONCE_MAX: Final = 2
 # and more for a large file. The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
 INSTALL_BYTES_PER_SECOND: Final = 10_000_000
+# The pause before an attempt, by the number of failures in a row. A follower without room refuses each snapshot, and
+# each export costs a commit and a process.
+RETRY_SECONDS: Final = (0.0, 0.0, 1.0, 2.0, 4.0)
 
 
 class SnapshotTransport(Protocol):
@@ -84,6 +87,7 @@ class SnapshotSender:
         self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
         self.in_flight = 0  # exports and transfers
         self._received: dict[int, _Received] = {}  # by the id of the follower
+        self._failures: dict[int, int] = {}  # the same
 
     def is_log_needed(self, index: int) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
@@ -114,6 +118,10 @@ class SnapshotSender:
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
+        failures = self._failures.get(message.to, 0)
+        self._failures[message.to] = min(failures + 1, len(RETRY_SECONDS) - 1)  # until it has succeeded
+        if RETRY_SECONDS[failures]:
+            await asyncio.sleep(RETRY_SECONDS[failures])
         self.in_flight += 1
         try:
             await self._replay.wait_ended()
@@ -182,6 +190,7 @@ class SnapshotSender:
 
         self._transport.send_snapshot(message, export, finish)
         if await done:
+            self._failures.pop(message.to, None)
             until = self._clock() + CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
             self._received[message.to] = _Received(message.snapshot.index, until)
             log_info(self._log, "sent merged snapshot", **fields)

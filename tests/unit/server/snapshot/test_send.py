@@ -343,3 +343,24 @@ def test_the_export_runs_no_module_of_the_working_directory(tmp_path, monkeypatc
             assert leader.failed == []
 
     run(scenario())
+
+
+def test_a_follower_that_refuses_again_and_again_gets_pauses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses, sleep = [], asyncio.sleep
+
+    async def record(seconds: float) -> None:
+        if seconds >= 1:
+            pauses.append(seconds)
+        await sleep(0)
+
+    async def scenario() -> None:
+        async with open_leader(tmp_path) as leader:
+            monkeypatch.setattr(asyncio, "sleep", record)
+            for count, is_taken in enumerate([False, False, False, True, False], 1):
+                sending = leader.begin()
+                await leader.wait_carried(count)
+                leader.network.done[-1](is_taken)
+                await sending
+
+    run(scenario())
+    assert pauses == [1.0, 2.0]
