@@ -16,7 +16,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_SNAP
 from etcdkit.server.snapshot.export_stream import ExportStream
-from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, SENDS_AT_ONCE_MAX, SnapshotSender
+from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, RETRY_SECONDS, SENDS_AT_ONCE_MAX, SnapshotSender
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
@@ -349,9 +349,10 @@ def test_a_follower_that_refuses_again_and_again_gets_pauses(tmp_path: Path, mon
     pauses, sleep = [], asyncio.sleep
 
     async def record(seconds: float) -> None:
-        if seconds >= 1:
+        if seconds and asyncio.current_task().get_coro().__name__ == "send" and seconds in RETRY_SECONDS:
             pauses.append(seconds)
-        await sleep(0)
+        else:
+            await sleep(seconds)
 
     async def scenario() -> None:
         async with open_leader(tmp_path) as leader:
