@@ -1,4 +1,4 @@
-"""Archives against a model: random writes, compactions, crashes, restores, lost data and full disks.
+"""Archives against a model: random writes, reused lease ids, compactions, crashes, restores, lost data, full disks.
 
 Every restore gives what the cluster had at that revision, or is refused; and the last good archive of each history
 stays. `make backup-model` runs 200 seeds. A seed fixes the steps, but not how they overlap with the archiver.

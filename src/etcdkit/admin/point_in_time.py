@@ -29,9 +29,10 @@ from etcdkit.admin.archive.history import (
     plan_restore,
 )
 from etcdkit.admin.archive.key_state import read_fingerprints, read_state
+from etcdkit.admin.archive.leases import ENDED_LEASE_SECONDS
 from etcdkit.admin.archive.lineage import read_compact_revision, read_histories
 from etcdkit.admin.archive.overview import describe_history
-from etcdkit.admin.archive.replay import ENDED_LEASE_SECONDS, ArchiveReplay
+from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
 from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
 from etcdkit.admin.errors import AdminError
@@ -225,8 +226,10 @@ def build_snapshot(chain: Sequence[Archive], revision: int, target: Path, log: A
     with BoltReader(chain[0].path) as base:
         replay = ArchiveReplay(base, chain, revision)
         rewrite_bolt(replay, target, {})
-    if replay.guessed_leases:
-        count, example = len(replay.guessed_leases), replay.guessed_leases[0]
-        log.warn(f"the archives lack the TTL of {count} leases, such as {example:x}: they get {ENDED_LEASE_SECONDS} s")
+    if guessed := replay.leases.guessed:
+        log.warn(
+            f"the archives lack the TTL of {len(guessed)} leases at this revision, such as {guessed[0]:x}: "
+            f"they get the longest one that their id had, or else {ENDED_LEASE_SECONDS} s"
+        )
     append_digest(target)
     return target

@@ -21,8 +21,10 @@ def now_ms():
 class Life:
     """One cluster from its start to the loss of its data."""
 
-    def __init__(self, states=None):
+    def __init__(self, states=None, ttls=None):
         self.states = states or {1: {}}  # revision -> key -> Key
+        self.ttls = ttls or {1: {}}  # revision -> lease -> TTL, of the leases that have keys
+        self.granted = {}  # lease -> TTL, now
         self.began_ms = now_ms()
         self.first_revision = self.revision
         self.writes = {}  # revision -> when it was asked for, and when it was answered
@@ -47,12 +49,16 @@ class Life:
             )
         if keys != self.keys:
             self.states[revision] = keys
+            self.ttls[revision] = {key.lease: self.granted.get(key.lease) for key in keys.values() if key.lease}
             self.writes[revision] = asked_ms, now_ms()
 
     def restored(self, revision, bumped=0):
         """Return the life of a cluster that is restored to a revision of this one."""
         states = {at: keys for at, keys in self.states.items() if at <= revision}
-        return Life({**states, bumped: states[revision]} if bumped else states)
+        ttls = {at: self.ttls[at] for at in states}
+        if bumped:
+            states[bumped], ttls[bumped] = states[revision], ttls[revision]
+        return Life(states, ttls)
 
     def revisions_at(self, time_ms):
         """Return the lowest and the highest revision that it may have had at a time."""

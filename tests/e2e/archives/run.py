@@ -31,13 +31,15 @@ from tests.patience import PATIENCE_SECONDS
 
 KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]
 EVERY_MS = 200
-LEASE_SECONDS = 100_000
+LEASE_SECONDS = 100_000  # at least; each grant has another TTL
+LEASE_IDS = (1, 2)  # They are granted again and again.
 MEMBER_FLAGS = ("--heartbeat-interval=20", "--election-timeout=100", "--log-level=error")
 
 
 class Restored(NamedTuple):
     revision: int
     keys: dict
+    ttls: dict
     printed: str
 
 
@@ -64,7 +66,7 @@ class Run:
         self.service = None  # The archiver with --every.
         self.file_bytes_max = None
         self.client = None
-        self.leases = []
+        self.ttls = {}  # Of the leases at the member's last start.
         self.compacted = self.values = 0
         self.protected = set()  # The files of ended histories.
 
@@ -124,11 +126,10 @@ class Run:
         self.member.wait_ready()
         self.client = RpcClient([self.member.endpoint], command_timeout=PATIENCE_SECONDS)
         found = self.client.kv.get(b"", prefix=True)
-        self.leases = sorted(lease.ID for lease in self.client.lease.leases().leases if self.is_lasting(lease.ID))
+        self.ttls = {
+            it.ID: self.client.lease.time_to_live(it.ID).grantedTTL for it in self.client.lease.leases().leases
+        }
         return found.header.revision, {kv.key: key_of(kv) for kv in found.kvs}
-
-    def is_lasting(self, lease):
-        return self.client.lease.time_to_live(lease).grantedTTL == LEASE_SECONDS
 
     def stop_member(self):
         self.client.close()
@@ -146,30 +147,35 @@ class Run:
         kind, (first, second) = self.chance.random(), self.chance.sample(KEYS, 2)
         self.values += 1
         value, asked_ms = b"%d" % self.values, now_ms()
-        if kind < 0.45:
+        if kind < 0.35:
             answer = self.client.kv.put(first, value)
             self.life.write(asked_ms, [(first, value, 0)])
-        elif kind < 0.7:
+        elif kind < 0.55:
             first = self.chance.choice(sorted(self.life.keys) or KEYS)
             answer = self.client.kv.delete(first)
             self.life.write(asked_ms, deletions=[first])
-        elif kind < 0.8:
+        elif kind < 0.65:
             answer = self.client.kv.txn(success=[put_request(first, value), delete_request(second)])
             self.life.write(asked_ms, [(first, value, 0)], [second])
-        elif kind < 0.93 or not self.leases:
-            if not self.leases or self.chance.random() < 0.4:
-                self.leases.append(self.client.lease.grant(LEASE_SECONDS).ID)
-            answer = self.client.kv.put(first, value, lease=self.leases[-1])
-            self.life.write(asked_ms, [(first, value, self.leases[-1])])
         else:
-            answer = self.revoke(self.leases.pop(0))
+            lease = self.chance.choice(LEASE_IDS)
+            if lease in self.life.granted and kind > 0.8:
+                self.revoke(lease)
+            if kind > 0.95:
+                return
+            if lease not in self.life.granted:
+                self.life.granted[lease] = self.client.lease.grant(LEASE_SECONDS + self.values, lease).TTL
+            asked_ms = now_ms()
+            answer = self.client.kv.put(first, value, lease=lease)
+            self.life.write(asked_ms, [(first, value, lease)])
         assert answer.header.revision == self.life.revision
 
     def revoke(self, lease):
         asked_ms = now_ms()
         answer = self.client.lease.revoke(lease)
         self.life.write(asked_ms, deletions=[name for name, key in self.life.keys.items() if key.lease == lease])
-        return answer
+        self.life.granted.pop(lease, None)
+        assert answer.header.revision == self.life.revision
 
     def compact(self):
         revision = self.life.revision - self.chance.choice([0, 0, 1, 3])
@@ -211,10 +217,13 @@ class Run:
             is_bumped = "bumping latest revision" in found.printed
             assert keys == found.keys and (revision >= 40 if is_bumped else revision == found.revision)
             self.lives.append(source.restored(found.revision, revision if is_bumped else 0))
-            # A lease whose TTL was guessed would end by the clock, which the model does not know.
-            for lease in sorted({key.lease for key in keys.values()} - {0, *self.leases}):
-                assert "the archives lack the TTL" in found.printed
-                self.revoke(lease)
+            assert self.ttls == found.ttls
+            self.life.granted = dict(self.ttls)
+            if "the archives lack the TTL" in found.printed:
+                # The model does not know guessed TTLs, and a short one would end by the clock.
+                self.life.ttls = {at: dict.fromkeys(ttls) for at, ttls in self.life.ttls.items()}
+                for lease in sorted(self.ttls):
+                    self.revoke(lease)
 
     # ---- the archiver
 
@@ -288,9 +297,13 @@ class Run:
                     return None
         printed = output.buffer.getvalue().decode()
         revision = int(re.search(r"Restoring revision (\d+)", printed)[1])
-        found = Restored(revision, read_keys(data_dir / "member/snap/db"), printed)
+        found = Restored(revision, *read_database(data_dir / "member/snap/db"), printed)
         self.story.append(f"  {words} gives revision {revision}")
         assert self.lives_with(found), f"no cluster ever had {found.keys} at revision {revision}"
+        assert "the archives lack the TTL" in printed or any(
+            all(ttl in (None, found.ttls[lease]) for lease, ttl in life.ttls[revision].items())
+            for life in self.lives_with(found)
+        ), f"the leases of revision {revision} did not have the TTLs {found.ttls}"
         return found
 
     def lives_with(self, found):
@@ -355,8 +368,8 @@ class Run:
             )
 
 
-def read_keys(database):
-    """Read a restored database without the code that made it. Each lease of a key must be there."""
+def read_database(database):
+    """Read a restored database without the code that made it: keys, and TTLs. Each lease of a key must be there."""
     keys = {}
     with BoltReader(database) as reader:
         for name, value in (item for items in reader.iterate(b"key") for item in items if item[1]):
@@ -365,6 +378,7 @@ def read_keys(database):
                 keys.pop(kv.key, None)
             else:
                 keys[kv.key] = key_of(kv)
-        leases = {records.decode_lease_id(name) for items in reader.iterate(b"lease") for name, _ in items}
-    assert {key.lease for key in keys.values()} <= {0, *leases}
-    return keys
+        leases = [records.decode_lease(value) for items in reader.iterate(b"lease") for _, value in items]
+    ttls = {lease.ID: lease.TTL for lease in leases}
+    assert {key.lease for key in keys.values()} <= {0, *ttls}
+    return keys, ttls

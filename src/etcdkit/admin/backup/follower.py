@@ -7,7 +7,8 @@ Rules
   * Nothing is taken from a connection before its member has shown the same keys as the archives (continuity.py).
   * Each revision has at least one change, so revisions without a gap prove that no change is missing. A compaction that
     was faster than the watch makes a gap, or cancels the watch; then `lost` says so, and only a full archive helps.
-  * Changes do not say how long a lease lives, so each new lease is asked for its TTL when it is first seen.
+  * Changes do not say how long a lease lives, so it is asked for its TTL when it is first seen in an archive. It is
+    asked again after it has lost a key: that may have been its end, and its id may have been granted again.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from typing import Final
 from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
 from etcdkit.admin.archive.history import Record
 from etcdkit.admin.archive.key_state import KeyState
+from etcdkit.admin.archive.leases import LeaseTtl
 from etcdkit.admin.backup.continuity import Break, find_break, history_ended
 from etcdkit.admin.backup.feed import NO_WAIT, Feed
 from etcdkit.admin.backup.times import Times
@@ -30,7 +32,6 @@ from etcdkit.client.rpc.watch_state import cancel_text
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.storage.bolt.reader import Item
-from etcdkit.storage.schema import records
 from etcdkit.storage.schema.revisions import encode_revision
 
 # The longest time between two records, less what a slow read may take.
@@ -39,6 +40,8 @@ NOTE_SECONDS: Final = 8.0
 RECONNECT_SECONDS: Final = 1.0
 # How often the end of an archive is looked for while nothing changes.
 LOOK_SECONDS: Final = 0.2
+# Each lease without keys costs a request at the end of each archive. If there are more, none is saved.
+IDLE_LEASES_MAX: Final = 1000
 
 
 class Follower:
@@ -57,7 +60,9 @@ class Follower:
         self.connects = 0  # Attempts, with or without success.
         self._ahead: deque[Record] = deque()  # Records whose revisions the watch has not brought yet.
         self._seen_revision = state.revision  # The highest one that a read has shown.
-        self._leases: dict[int, int] = {}  # Lease -> granted TTL, or -1
+        self._ttls: list[LeaseTtl] = []
+        self._idle_leases: list[LeaseTtl] | None = None
+        self._seen_leases: set[int] = set()
         self._unasked_leases: set[int] = set()
         self._next_note = 0.0
         self._next_connect = 0.0
@@ -115,14 +120,11 @@ class Follower:
             return False
         return True
 
-    def take_leases(self) -> list[Item]:
-        """Return the leases that keys were attached to, for the bucket `lease`."""
-        leases, self._leases = self._leases, {}
-        return sorted(
-            (records.encode_lease_id(lease), records.encode_lease(lease_id=lease, ttl_seconds=ttl))
-            for lease, ttl in leases.items()
-            if ttl > 0
-        )
+    def take_leases(self) -> tuple[list[LeaseTtl], list[LeaseTtl] | None]:
+        """Return the leases that keys were attached to, and those without keys at the end, if they are known."""
+        taken = self._ttls, self._idle_leases
+        self._ttls, self._idle_leases, self._seen_leases = [], None, set()
+        return taken
 
     def close(self) -> None:
         if self.feed is not None:
@@ -165,6 +167,13 @@ class Follower:
                 raise EtcdError(f"the watch does not bring revision {self.revision + 1}", DEADLINE_EXCEEDED)
             yield from self._take(response)
         self._ask_leases(feed)
+        if self.lost is None:
+            idle = {lease.ID for lease in feed.client.lease.leases().leases}
+            idle.difference_update(key.lease for key in self._state.keys.values())
+            if len(idle) <= IDLE_LEASES_MAX:
+                ttls = [ttl for lease in sorted(idle) for ttl in self._ask_ttl(feed, lease)]
+                feed.confirm()
+                self._idle_leases = ttls
 
     def _note_time(self, feed: Feed) -> None:
         asked_ms = time.time_ns() // 1_000_000
@@ -210,15 +219,23 @@ class Follower:
             if not self._state.can_follow(kv, is_deletion):
                 self.lost = history_ended(f"revision {revision} does not fit the keys before it")
                 break
+            if (before := self._state.keys.get(kv.key)) is not None and before.lease != kv.lease:
+                self._seen_leases.discard(before.lease)
             self._state.apply(kv, is_deletion)
             items.append((encode_revision(revision, number, is_deletion), kv.SerializeToString()))
-            if kv.lease and kv.lease not in self._leases:
+            if kv.lease and kv.lease not in self._seen_leases:
+                self._seen_leases.add(kv.lease)
                 self._unasked_leases.add(kv.lease)
         return items
 
     def _ask_leases(self, feed: Feed) -> None:
-        while self._unasked_leases:
-            lease = self._unasked_leases.pop()
-            ttl = feed.client.lease.time_to_live(lease).grantedTTL
-            feed.confirm()
-            self._leases[lease] = ttl
+        for lease in sorted(self._unasked_leases):
+            self._ttls += self._ask_ttl(feed, lease)
+            self._unasked_leases.remove(lease)
+
+    def _ask_ttl(self, feed: Feed, lease: int) -> list[LeaseTtl]:
+        """Return nothing if the lease has ended."""
+        found = feed.client.lease.time_to_live(lease)
+        feed.confirm()
+        revision = max(found.header.revision, self.revision)
+        return [LeaseTtl(lease, revision, found.grantedTTL)] if found.grantedTTL > 0 else []

@@ -2,7 +2,7 @@
 
     key      the changes, as in a member's database
     lease    the leases of the keys in them
-    meta     the fingerprints of all keys before and after the changes
+    meta     the fingerprints of all keys before and after the changes; the leases with revisions (leases.py)
     times    unix time in milliseconds, u64 big-endian -> the revision that was current, u64 big-endian
 
 Regular full archives are made beside them, in a thread, while the follower goes on. So the incremental ones have no
@@ -26,6 +26,7 @@ from typing import Final, NamedTuple
 from etcdkit.admin.archive.folder import append_digest, saved_seconds
 from etcdkit.admin.archive.history import NotArchived
 from etcdkit.admin.archive.key_state import encode_fingerprints
+from etcdkit.admin.archive.leases import encode_lease, encode_ttls
 from etcdkit.admin.archive.lineage import read_last_state
 from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged
 from etcdkit.admin.backup.continuity import Break
@@ -39,6 +40,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.records import encode_lease_id
 
 PART: Final = "incremental"
 
@@ -229,8 +231,11 @@ def write_incremental(part: Path, follower: Follower, changes: Iterator[list[Ite
     with open(part, "wb", opener=open_private) as file:
         writer = BoltWriter(file)
         writer.add_bucket(buckets.NAMES[buckets.KEY], changes)
-        writer.add_bucket(buckets.NAMES[buckets.LEASE], [follower.take_leases()])
-        writer.add_bucket(buckets.NAMES[buckets.META], [encode_fingerprints(base=base, end=follower.fingerprint)])
+        ttls, idle = follower.take_leases()
+        newest = {encode_lease_id(lease): encode_lease(lease, seconds) for lease, _, seconds in ttls}
+        writer.add_bucket(buckets.NAMES[buckets.LEASE], [sorted(newest.items())])
+        meta = [*encode_fingerprints(base=base, end=follower.fingerprint), *encode_ttls(ttls, idle)]
+        writer.add_bucket(buckets.NAMES[buckets.META], [sorted(meta)])
         writer.add_bucket(TIMES_BUCKET, [follower.times.items(follower.revision)])
         writer.finish()
     append_digest(part)

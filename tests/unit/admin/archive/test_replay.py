@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from etcdkit.admin.archive.folder import Archive
-from etcdkit.admin.archive.replay import ENDED_LEASE_SECONDS, ArchiveReplay
+from etcdkit.admin.archive.leases import ENDED_LEASE_SECONDS, encode_ttls
+from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.pb import lease_pb2
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.schema.revisions import encode_revision
@@ -51,3 +54,30 @@ def test_a_revision_may_be_spread_over_pages(tmp_path: Path) -> None:
     increment = Archive(2, 1, 2, write_archive(tmp_path / "2", many))
     with BoltReader(full.path) as base:
         assert [item for items in ArchiveReplay(base, [full, increment], 2).iterate(b"key") for item in items] == many
+
+
+# Lease 7 has keys at 2 and 3, and again from 5 on. Lease 8 ends with its key at 6; lease 9 never has one.
+REUSED = [delete(4, b"b"), put(5, b"b", b"2", lease=7), delete(6, b"a")]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "revision", "expected", "guessed"),
+    [
+        (5, {b"meta": encode_ttls([(7, 6, 3600)], [])}, 6, {7: 3600}, []),
+        (3600, {b"meta": encode_ttls([(7, 6, 5)], [(1, 6, 10)])}, 6, {1: 10, 7: 5}, []),
+        (5, {b"meta": encode_ttls([(7, 6, 3600)], [])}, 3, {7: 5, 8: 80, 9: 90}, []),
+        (5, {b"meta": encode_ttls([(7, 6, 3600)], [])}, 4, {8: 80, 9: 90}, []),
+        (5, {b"meta": encode_ttls([], None)}, 5, {7: 5, 8: 80, 9: 90}, [7]),
+        (5, {b"lease": [lease(7, 3600)]}, 6, {7: 3600, 9: 90}, []),  # as older versions wrote it
+    ],
+)
+def test_an_id_that_is_granted_again(before, after, revision, expected, guessed, tmp_path: Path) -> None:
+    leases = {b"lease": [lease(7, before), lease(8, 80), lease(9, 90)]}
+    history = [put(2, b"a", b"1", lease=8), put(3, b"b", b"1", lease=7)]
+    full = Archive(1, None, 3, write_archive(tmp_path / "1", history, leases))
+    chain = [full, Archive(2, 3, 6, write_archive(tmp_path / "2", REUSED, after))]
+    with BoltReader(full.path) as base:
+        source = ArchiveReplay(base, chain, revision)
+        list(source.iterate(b"key"))
+        assert list(source.iterate(b"lease")) == [[lease(*each) for each in expected.items()]]
+    assert source.leases.guessed == guessed

@@ -55,7 +55,10 @@ def fake_client(responses=(), *, revision, kvs=()):
         close=lambda: None,
         open_stream=lambda path, deadline: SimpleNamespace(read=read, write=lambda message: None),
         kv=SimpleNamespace(get=get),
-        lease=SimpleNamespace(time_to_live=lambda lease: rpc.LeaseTimeToLiveResponse(ID=lease, grantedTTL=lease * 10)),
+        lease=SimpleNamespace(
+            time_to_live=lambda lease: rpc.LeaseTimeToLiveResponse(ID=lease, grantedTTL=lease * 10),
+            leases=lambda: rpc.LeaseLeasesResponse(leases=[rpc.LeaseStatus(ID=7), rpc.LeaseStatus(ID=9)]),
+        ),
     )
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.admin.backup.times import Times
 from etcdkit.base.errors import EtcdError
-from etcdkit.pb import kv_pb2, lease_pb2
+from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.unit.admin.backup.fake_client import cluster_after_4, delete, fake_client, follower_of, put, take_steps
@@ -94,8 +94,15 @@ def test_times_of_the_last_run_count_only_for_the_same_keys(key, count, tmp_path
 
 def test_leases_come_with_their_ttl(times: Times) -> None:
     follower, _ = follow(times, rpc.WatchResponse(events=[put(b"a", 5, lease=7), put(b"c", 5, lease=7)]))
-    [(key, value)] = follower.take_leases()
-    assert key == (7).to_bytes(8, "big") and lease_pb2.Lease.FromString(value) == lease_pb2.Lease(ID=7, TTL=70)
+    assert follower.take_leases() == ([(7, 5, 70)], None)
+
+
+def test_a_lease_is_asked_again_after_it_has_lost_a_key(times: Times) -> None:
+    changes = [put(b"a", 5, lease=7), put(b"c", 6, lease=7), delete(b"a", 7), put(b"d", 8, lease=7)]
+    follower = follower_of(times, cluster_after_4(*(rpc.WatchResponse(events=[each]) for each in changes), revision=8))
+    list(take_steps(follower, len(changes)))
+    list(follower.catch_up())
+    assert follower.take_leases() == ([(7, 5, 70), (7, 8, 70)], [(9, 8, 90)])
 
 
 def test_a_deletion_is_stored_with_its_key_only(times: Times) -> None:
