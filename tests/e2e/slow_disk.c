@@ -1,4 +1,6 @@
-/* Preloaded into a member: each sync of a file takes SLOW_DISK_MS longer, or down to a third of that. */
+/* Preloaded into a member: each sync of a file takes SLOW_DISK_MS longer, or down to a third of that.
+ * It does not end while there is a file whose path is HANGING_DISK and the id of the process. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -14,6 +16,12 @@ static int slowly(long number, int file) {
         struct timespec now;
         clock_gettime(CLOCK_MONOTONIC, &now);
         usleep(longest_us / 3 + now.tv_nsec / 7 % (longest_us * 2 / 3 + 1));
+    }
+    const char *prefix = getenv("HANGING_DISK");
+    if (prefix) {
+        char mark[4096];
+        snprintf(mark, sizeof mark, "%s%d", prefix, getpid());
+        while (access(mark, F_OK) == 0) usleep(20000);
     }
     return syscall(number, file);
 }

@@ -22,3 +22,8 @@ def slow_disk(folder: Path, sync_ms: int = SYNC_MS) -> dict[str, str]:
     if not library.exists():
         subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(SOURCE)], check=True)
     return {"LD_PRELOAD": str(library), "SLOW_DISK_MS": str(sync_ms)}
+
+
+def hanging_disk(folder: Path) -> dict[str, str]:
+    """Return the environment of a member whose syncs hang while the folder has a file `hang-PID`."""
+    return slow_disk(folder, 1) | {"SLOW_DISK_MS": "0", "HANGING_DISK": str(folder / "hang-")}

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
+import re
 import shlex
 import subprocess
 import sys
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
@@ -15,6 +18,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from etcdkit import admin
 from etcdkit.admin.doctor.checks import CHECKS
 from etcdkit.base.certificate_expiry import find_expiry, find_first_expiry
 from etcdkit.base.errors import NoSpace
@@ -68,10 +72,14 @@ def only(*checks):
     return "--skip=" + ",".join(name for name in CHECKS if name not in checks)
 
 
-def mend(served, finding):
-    """Run the command of a finding as an operator would."""
-    program = f"{ours_binary('etcdctl')} --endpoints={served.target.endpoints[0]} {PATIENT} "
-    subprocess.run(finding["command"].replace("etcdctl ", program), shell=True, check=True)
+def mend(served, finding, *, check=True):
+    """Paste the command of a finding into a shell that knows only the password. Return what it prints, or None."""
+    variables = {"PATH": f"{os.path.dirname(ours_binary('etcdctl'))}:{os.defpath}"}
+    variables |= {"ETCDCTL_PASSWORD": served.target.password} if served.target.password else {}
+    command = re.sub(r"etcdctl (?![^;&#]*--command-timeout)", f"etcdctl {PATIENT} ", finding["command"])
+    done = subprocess.run(command, shell=True, env=variables, capture_output=True, text=True, check=False)
+    assert not (check and done.returncode), done.stderr
+    return None if done.returncode else done.stdout
 
 
 def script(folder, *, usual, m1):
@@ -97,7 +105,7 @@ def executable(request):
     return "" if request.param == "ours" else str(go_etcd(request.param) / "etcd")
 
 
-def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable):
+def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable, tmp_path, monkeypatch):
     with EtcdCluster(executable=executable, root_password="secret") as cluster, cluster.client() as client:
         revision = client.put("key", "the-right-value")
         found = report(cluster, [], SPEED, until=is_complete)
@@ -123,9 +131,9 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
                 path.write_bytes(content.replace(b"the-right-value", b"the-wrong-value"))
         damaged.start()
         found = report(cluster, ["hashes"], SPEED, until=is_complete)
-        listed = json.loads(ctl(cluster, "member", "list", "-w", "json").stdout)["members"]
-        its_id = next(member["ID"] for member in listed if member["name"] == damaged.name)
-        assert found["hashes"]["command"].startswith(f"etcdctl member remove {its_id:x} ")
+        monkeypatch.chdir(tmp_path)
+        assert mend(cluster, found["hashes"]).endswith("\n~ key\n")
+        assert "member remove" not in str(found), "two members that have lost their disks are a majority, too"
 
         done = subprocess.run(
             [ours_binary("etcdctl"), f"--endpoints={damaged.endpoint}", "--user=root:wrong", PATIENT, "doctor"],
@@ -175,13 +183,16 @@ def test_leader_changes_lag_and_a_lost_quorum():
         assert report(cluster, ["quorum"], *quick)["quorum"]["text"].startswith("No endpoint lists the members")
 
 
-def test_the_commands_for_a_full_store_and_for_history_mend_them():
+def test_history_that_grows_and_the_commands_for_a_full_store():
     checks = only("alarms", "quota", "space", "history")
     with EtcdServer(flags=["--quota-backend-bytes=8000000"]) as server, server.client() as client:
         report(server, [], checks, until=is_complete)
         put_many(server.target, 10_100)
         found = report(server, ["history"], checks)
-        mend(server, found["history"])
+        assert found["history"]["command"].startswith("etcd --auto-compaction-retention=")
+        ctl(server, "compaction", PATIENT, "2")
+        report(server, ["history"], only("history"))
+        ctl(server, "compaction", PATIENT, "10000")
         report(server, [], only("history"))
 
         with pytest.raises(NoSpace):
@@ -237,7 +248,7 @@ def test_certificates_are_logged_exported_and_checked_as_they_are_replaced(tmp_p
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=flags, wait=False):
         # Before the member serves, only the certificate of its port is seen.
         once = {"until": lambda found: found["working_voters"] == 1 and is_complete(found)}
-        found = report(target, ["certificates"], only("certificates", "authentication"), *mine, **once)["certificates"]
+        found = report(target, ["certificates"], only("certificates"), *mine, **once)["certificates"]
         assert found["severity"] == "warning"
         assert found["text"].endswith(f": {served.cert} of default, {url} of default.")
         lines = [
@@ -249,7 +260,7 @@ def test_certificates_are_logged_exported_and_checked_as_they_are_replaced(tmp_p
         }
 
         authority.issue("renewed", days=(-1, 40)).move_to(served)
-        report(target, [], "--skip=quorum", SPEED, *mine, **once)
+        report(target, [], "--skip=quorum", USUAL, SPEED, *mine, **once)
 
         bundle = tmp_path / "bundle.pem"
         bundle.write_bytes(authority.issue("unused", days=(-2, -1)).cert.read_bytes() + authority.cert.read_bytes())
@@ -326,7 +337,10 @@ def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):
         first = Target(cluster.endpoints[:1])
         flags = (SPEED, "--dial-timeout=1s", "--command-timeout=2s")
         found = report(
-            first, ["quorum", "members", "authentication"], *flags, until=lambda found: "majority" in str(found)
+            first,
+            ["quorum", "members", "authentication", "not-checked"],
+            *flags,
+            until=lambda found: "majority" in str(found),
         )
         assert (
             found["quorum"]["text"] == "The cluster has its majority, but only 1 of 3 voters answer and have a leader."
@@ -352,6 +366,9 @@ def test_a_learner_is_not_taken_for_a_dead_cluster(tmp_path, executable):
             wait=False,
         ) as learner:
             report(server, [], only("members", "lag", "hashes"), until=is_complete)
+            found = report(server, ["quorum", "learners"], only("quorum", "learners"))
+            assert found["quorum"]["command"] == found["learners"]["command"]
+            assert " member promote " in found["learners"]["command"]
             deadline = time.monotonic() + PATIENCE_SECONDS
             while (done := ctl(Target([learner.client_url]), "doctor", "--command-timeout=2s")).stdout:
                 assert time.monotonic() < deadline, done.stdout
@@ -368,8 +385,63 @@ def test_a_member_that_never_started_and_flags_that_are_wrong():
         assert ctl(server, "doctor", only("members"), "--command-timeout=200s").stdout.splitlines()[:3] == [
             "1 of 1 voters work; 0 more may fail.",
             f"warning (members): Member {its_id} was added, but has never started.",
-            f"    etcdctl member remove {its_id}  # unless you start it",
+            f"    etcdctl --endpoints={server.endpoint} member remove {its_id}  # unless you start it",
         ]
         mend(server, found["members"])
         report(server, [], only("members"))
         assert "there is no check 'nope'" in ctl(server, "doctor", "--skip=nope").stderr
+
+
+def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
+    monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 0)
+    for retention, expected in (("0", ["history"]), ("1h", [])):
+        flags = [f"--auto-compaction-retention={retention}"]
+        with EtcdServer(executable=executable, flags=flags) as server, server.client() as client:
+            for _ in range(5):
+                client.put("key", "value")
+            found = admin.diagnose(client, skip=[name for name in CHECKS if name != "history"])
+        assert [finding.check for finding in found.findings] == expected
+
+
+@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+def test_keys_at_the_peer_port(tmp_path, executable):
+    authority = Authority(tmp_path, "ca")
+    own = authority.issue("client")
+    url = f"https://127.0.0.1:{free_port()}"
+    flags = [*authority.issue("server").flags(), f"--trusted-ca-file={authority.cert}", "--client-cert-auth"]
+    flags += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
+    with start_reference_etcd(tmp_path, binary=executable or ours_binary("etcd"), flags=flags, wait=False):
+        mine = (f"--cert={own.cert}", f"--key={own.key}")
+        found = report(Target([url], ca=str(authority.cert)), ["authentication"], only("authentication"), *mine)
+    assert found["authentication"]["text"].startswith("The peer port serves keys")
+
+
+@pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)
+def test_v2_keys_beside_v3_authentication(executable):
+    with EtcdServer(executable=executable, flags=["--enable-v2=true"], root_password="secret") as server:
+        report(server, [], only("authentication"))
+        request = urllib.request.Request(f"http://{server.endpoint}/v2/keys/a", b"value=1", method="PUT")
+        urllib.request.urlopen(request, timeout=PATIENCE_SECONDS).close()
+        found = report(server, ["authentication"], only("authentication"))
+    assert found["authentication"]["text"].startswith("The v2 API serves keys")
+
+
+def test_a_skipped_check_sends_nothing_and_advice_fits_the_variables_of_the_shell(tmp_path):
+    flags = [f"--audit-log={tmp_path / 'audit'}", "--audit-log-reads"]
+    with EtcdServer(flags=flags, root_password="secret") as server, server.client() as client:
+        client.put("begin", "")
+        report(server, [], "--skip=hashes,authentication,quorum", SPEED)
+        client.put("end", "")
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while '"end"' not in (lines := (tmp_path / "audit").read_text().partition('"begin"')[2]):
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        assert "Alarm" in lines and "HashKV" not in lines and "KV/Range" not in lines
+
+        client.cluster.add([f"http://127.0.0.1:{free_port()}"], learner=True)
+        shell = {"env": {"PATH": os.path.dirname(ours_binary("etcdctl")), **server.target.variables}, "shell": True}
+        printed = subprocess.run(f"etcdctl doctor {PATIENT} {only('members')}", capture_output=True, text=True, **shell)
+        command = printed.stdout.splitlines()[-1]
+        assert server.endpoint in command and "secret" not in command
+        subprocess.run(command, check=True, **shell)
+        assert len(client.cluster.members()) == 1

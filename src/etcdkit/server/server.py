@@ -22,6 +22,7 @@ Upstream: etcdserver.EtcdServer.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from typing import Final
 
 from etcdkit.base.ids import RequestIdGenerator, format_id
@@ -80,6 +81,8 @@ from etcdkit.storage.backend.bucket_store import ServerBackend
 SLOW_TASKS_SECONDS: Final = 0.1
 # Streams that require a leader are closed after so many election timeouts without one (upstream: maxNoLeaderCnt).
 LEADERLESS_ELECTIONS_MAX: Final = 3
+# The metric of recent leader changes counts up to here; a few are too many already.
+LEADER_CHANGE_TIMES_MAX: Final = 100
 # Upstream's purgeFileInterval.
 PURGE_SECONDS: Final = 30.0
 # How long a stop waits for the last writes to reach the disk.
@@ -112,6 +115,7 @@ class Server:
         self._conf_state = recovered.snapshot.conf_state
         self._leaderless_since: float | None = None
         self.leader_changes_seen = 0
+        self.leader_change_times: deque[float] = deque(maxlen=LEADER_CHANGE_TIMES_MAX)  # without the first leader
         self.fatal: asyncio.Future[BaseException] = environment.loop.create_future()
         self._lease_clock = LeaseClock(environment.loop.time, lambda: self.state.applier.unfinished_index)
         waiting: dict[int, int] = {}  # the call ids of waiting requests, by request id
@@ -454,6 +458,8 @@ class Server:
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         # Id 0 means no leader. A change counts once the new leader is known.
+        if leader_id and self.leader_changes_seen:
+            self.leader_change_times.append(self.environment.loop.time())
         self.leader_changes_seen += leader_id != 0
         self._leaderless_since = None if leader_id else self.environment.loop.time()
         self.service.on_leader_change(leader_id)

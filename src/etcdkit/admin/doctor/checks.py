@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
+from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
@@ -24,12 +24,16 @@ OLD_REVISIONS_MAX: Final = 10_000
 SYNC_SECONDS_MAX: Final = "0.064"
 SLOW_SYNCS_SHARE_MAX: Final = 0.01
 SLOW_SYNCS_MIN: Final = 20  # fewer happen on any disk, for example during a start
+SLOW_SYNCS_IN_SURVEY_MIN: Final = 4  # of at least survey.SYNC_PROBES
 LEADER_CHANGES_HOURLY_MAX: Final = 3
 # etcd's own warning has the same limit.
 CLOCK_SECONDS_MAX: Final = 1.0
 
-_REPLACE: Final = "etcdctl member remove {id}  # then add it again, with an empty data directory"
-_REACH: Final = "etcdctl doctor --endpoints=ALL_MEMBERS  # from a machine that reaches them"
+# The name of the findings about checks that could not run. They cannot be skipped.
+NOT_CHECKED: Final = "not-checked"
+
+_START: Final = "process_start_time_seconds"
+_LOOK_AT_DISKS: Final = "iostat -x 1 5  # on {}: a disk hangs or is too slow, or the members cannot reach each other"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,44 +41,115 @@ class Finding:
     text: str  # one sentence
     command: str  # what mends it
     is_critical: bool = False  # clients or data are harmed now
+    check: str = ""  # its name, as for --skip
 
 
 def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
     working = f"{facts.working_voters} of {len(facts.voters)} voters answer and have a leader"
+    command = "systemctl start etcd  # on the missing members"
+    if stuck := [each.name for each in facts.voters if each.commit_error]:
+        working, command = f"{working} that commits", _LOOK_AT_DISKS.format(", ".join(stuck))
     if not facts.members:
-        yield Finding(f"No endpoint lists the members ({facts.list_error}).", "systemctl start etcd", True)
+        yield _describe_silence(facts)
     elif facts.has_hidden_voters:
-        yield Finding(f"The cluster has its majority, but only {working}.", _REACH)
+        yield Finding(f"The cluster has its majority, but only {working}.", command if stuck else _reach_all(facts))
     elif facts.may_fail < 0:
-        command = "systemctl start etcd  # on the missing members; if their disks are lost: etcd --force-new-cluster"
+        command += "" if stuck else "; if their disks are lost: etcd --force-new-cluster"
         yield Finding(f"Only {working}, and the cluster needs {facts.quorum}.", command, True)
     elif facts.may_fail == 0:
-        command = "systemctl start etcd  # on the missing members"
         if facts.working_voters == len(facts.voters):
             command = "etcd --auto-join --initial-cluster=ALL_MEMBERS  # on new machines, until there are 3 voters"
+            command = next((finding.command for finding in check_learners(facts)), command)
         yield Finding(f"No member may fail: {working}.", command)
+
+
+def _describe_silence(facts: ClusterFacts) -> Finding:
+    """No endpoint lists the members. With authentication that needs a login, which needs a quorum."""
+    if led := [endpoint for endpoint, has_leader in facts.leader_by_endpoint.items() if has_leader]:
+        text = f"{', '.join(led)} runs and has a leader, but completes no request ({facts.list_error})."
+        return Finding(text, _LOOK_AT_DISKS.format("all members"), True)
+    if facts.leader_by_endpoint:
+        text = f"{', '.join(facts.leader_by_endpoint)} runs, but has no leader: it does not reach a majority."
+        return Finding(text, "systemctl start etcd  # on the other members; if they run, look at the network", True)
+    return Finding(f"No endpoint lists the members ({facts.list_error}).", "systemctl start etcd", True)
+
+
+def _reach_all(facts: ClusterFacts) -> str:
+    return f"{facts.etcdctl('ALL_MEMBERS')} doctor  # from a machine that reaches them"
+
+
+def check_commits(facts: ClusterFacts) -> Iterator[Finding]:
+    stuck = [each for each in facts.voters if each.commit_error]
+    if stuck and facts.alarms is None:
+        text = f"The cluster has a leader, but commits nothing ({stuck[0].commit_error})."
+        yield Finding(text, _LOOK_AT_DISKS.format("all members"), True)
+        return
+    for each in stuck:
+        text = f"Member {each.name} has a leader, but completes no write ({each.commit_error})."
+        yield Finding(text, _LOOK_AT_DISKS.format(each.name))
+
+
+def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
+    for each in facts.members:
+        if each.other_cluster:
+            text = f"At {each.endpoint} of member {each.name}, {each.error}; this is {format_id(facts.cluster_id)}."
+            yield Finding(text, _compare_data(facts, each, [other for other in facts.voters if other.status]), True)
+    # An election between the answers of two members is over at the second reading.
+    first = {each.name: (each.status.leader, each.status.raftTerm) for each in facts.members if each.status}
+    views = {each.name: (it.leader, it.raftTerm) for each in facts.members if (it := each.later_status) and it.leader}
+    views = {name: view for name, view in views.items() if view == first[name]}
+    if len(set(views.values())) > 1:
+        shown = ", ".join(f"{name}: {format_id(leader)} in term {term}" for name, (leader, term) in views.items())
+        command = f"{facts.etcdctl()} endpoint status --cluster -w table  # if it stays so, stop the clients"
+        yield Finding(f"The members have different leaders ({shown}).", command, True)
+    if len({tuple(ids) for ids in facts.member_lists.values()}) > 1:
+        shown = "; ".join(f"{url}: {' '.join(map(format_id, ids))}" for url, ids in facts.member_lists.items())
+        command = f"{facts.etcdctl(*facts.endpoints)} endpoint status -w table  # if it stays so, stop the clients"
+        yield Finding(f"The endpoints list different members ({shown}).", command, True)
+
+
+def _compare_data(facts: ClusterFacts, odd: MemberFacts, others: list[MemberFacts]) -> str:
+    """A majority proves nothing: two members that have lost their disks are one, too. So the operator must choose."""
+    files = {f"{format_id(each.member.ID)}.db": each.endpoint for each in (*others[:1], odd)}
+    saves = " && ".join(f"{facts.etcdctl(endpoint)} snapshot save {name}" for name, endpoint in files.items())
+    return f"{saves} && etcdutl snapshot diff {' '.join(files)}  # what {odd.name} has differently; keep the right side"
 
 
 def check_members(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
         if not each.endpoint:
-            command = f"etcdctl member remove {format_id(each.member.ID)}  # unless you start it"
+            command = f"{facts.etcdctl()} member remove {format_id(each.member.ID)}  # unless you start it"
             yield Finding(f"Member {each.name} was added, but has never started.", command)
         elif not each.answers:
             text = f"Member {each.name} does not answer at {each.endpoint} ({each.error})."
-            yield Finding(text, _REACH if facts.has_hidden_voters else f"systemctl restart etcd  # on {each.name}")
+            command = _reach_all(facts) if facts.has_hidden_voters else f"systemctl restart etcd  # on {each.name}"
+            if not (each.other_cluster and facts.wants("agreement")):
+                yield Finding(text, command)
         elif not each.has_leader and facts.may_fail >= 0:
             peers = " ".join(shlex.quote(f"{url}/version") for other in facts.members for url in other.member.peerURLs)
             yield Finding(f"Member {each.name} has no leader, but the others have.", f"curl {peers}  # on {each.name}")
 
 
-def check_lag(facts: ClusterFacts) -> Iterator[Finding]:
-    """Compare with what was committed before the member was asked, so that new writes do not count as lag."""
-    committed = max((each.status.raftIndex for each in facts.members if each.status is not None), default=0)
+def check_learners(facts: ClusterFacts) -> Iterator[Finding]:
     for each in facts.members:
-        if each.later_status is not None and (lag := committed - each.later_status.raftAppliedIndex) > LAG_ENTRIES_MAX:
+        if each.member.isLearner and each.has_leader and _lag(facts, each) <= LAG_ENTRIES_MAX:
+            command = f"{facts.etcdctl()} member promote {format_id(each.member.ID)}"
+            yield Finding(f"Learner {each.name} has caught up, and waits for its promotion.", command)
+
+
+def check_lag(facts: ClusterFacts) -> Iterator[Finding]:
+    for each in facts.members:
+        if (lag := _lag(facts, each)) > LAG_ENTRIES_MAX:
             command = f"systemctl restart etcd  # on {each.name}, if its network and disk are fine and the lag stays"
             yield Finding(f"Member {each.name} is {lag:,} entries behind.", command)
+
+
+def _lag(facts: ClusterFacts, each: MemberFacts) -> int:
+    """Compare with what was committed before the member was asked, so that new writes do not count as lag."""
+    committed = max((other.status.raftIndex for other in facts.members if other.status is not None), default=0)
+    status = each.later_status or each.status
+    applied = status.raftAppliedIndex if status else each.metric("etcd_server_proposals_applied_total")
+    return 0 if applied is None else committed - int(applied)
 
 
 def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
@@ -91,9 +166,9 @@ def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
         usual, count = Counter(value for _, value in group).most_common(1)[0]
         if count == len(group):
             continue
-        odd = [each for each, value in group if value != usual] if 2 * count > len(group) else []
+        odd = next(each for each, value in group if value != usual)
         values = ", ".join(f"{each.name}: {value}" for each, value in group)
-        command = _REPLACE.format(id=format_id(odd[0].member.ID) if len(odd) == 1 else "ID_OF_THE_WRONG_ONE")
+        command = _compare_data(facts, odd, [each for each, value in group if value == usual])
         yield Finding(f"The members have different {what} ({values}).", command, True)
         return
 
@@ -104,12 +179,17 @@ def _is_at_rest(first: rpc.StatusResponse, later: rpc.StatusResponse) -> bool:
 
 
 def check_alarms(facts: ClusterFacts) -> Iterator[Finding]:
-    if any(alarm.alarm == rpc.NOSPACE for alarm in facts.alarms):
-        command = f"{_compaction(facts)} && etcdctl defrag --cluster --rolling --disarm"
+    raised, etcdctl = {alarm.alarm for alarm in facts.alarms or ()}, facts.etcdctl()
+    if rpc.NOSPACE in raised:
+        command = f"{etcdctl} defrag --cluster --rolling --disarm"
+        revision = max(each.status.header.revision for each in facts.members if each.status is not None)
+        # A second compaction at the same revision is an error. A large store takes longer than the usual timeout.
+        if all(each.metric("etcd_debugging_mvcc_compact_revision") != revision for each in facts.members):
+            command = f"{facts.etcdctl(timeout='1h')} compaction --physical {revision}; {command}"
         yield Finding("The alarm NOSPACE is raised, so the cluster refuses writes.", command, True)
-    if any(alarm.alarm == rpc.CORRUPT for alarm in facts.alarms):
+    if rpc.CORRUPT in raised:
         # Disarming comes last: before the repair, it would let clients read the wrong data.
-        command = "etcdctl endpoint hashkv --cluster  # replace the member that differs, then: etcdctl alarm disarm"
+        command = f"{etcdctl} endpoint hashkv --cluster  # replace the wrong member, then: {etcdctl} alarm disarm"
         yield Finding("The alarm CORRUPT is raised, so the cluster refuses reads and writes.", command, True)
 
 
@@ -127,7 +207,18 @@ def check_space(facts: ClusterFacts) -> Iterator[Finding]:
         size, free = each.status.dbSize, each.status.dbSize - each.status.dbSizeInUse
         if 2 * free > size and (free > GAIN_BYTES_MIN or free > _quota(each) / 10 > 0):
             text = f"The store of {each.name} has {human_bytes(size)}, of which {human_bytes(free)} are unused."
-            yield Finding(text, "etcdctl defrag --cluster --rolling --min-free=50%")
+            yield Finding(text, f"{facts.etcdctl()} defrag --cluster --rolling --min-free=50%")
+
+
+def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
+    """Go's members do not tell how much room they have."""
+    for each in facts.members:
+        free, needed = (int(each.metric(f"etcdkit_{name}_bytes") or 0) for name in ("disk_free", "defrag_needed"))
+        if free < needed:
+            text = (
+                f"The disk of {each.name} has {human_bytes(free)} free; a defragmentation needs {human_bytes(needed)}."
+            )
+            yield Finding(text, f"df -h DATA_DIR  # on {each.name}: remove other files, or make the disk larger")
 
 
 def _quota(each: MemberFacts) -> int:
@@ -136,44 +227,49 @@ def _quota(each: MemberFacts) -> int:
 
 
 def check_history(facts: ClusterFacts) -> Iterator[Finding]:
+    """One compaction by hand is no cure. Kubernetes compacts again and again, and a member with a retention will."""
     for each in facts.members:
-        if each.status is not None and each.compacted_revision == 0:
-            revision = each.status.header.revision
-            if revision - (each.metric("etcd_debugging_mvcc_keys_total") or 0) > OLD_REVISIONS_MAX:
-                command = f"{_compaction(facts)}  # and start the members with --auto-compaction-retention=1h"
-                yield Finding(f"The history of {revision:,} revisions was never compacted.", command)
-            return
-
-
-def _compaction(facts: ClusterFacts) -> str:
-    revisions = [each.status.header.revision for each in facts.members if each.status is not None]
-    compacted = [each.compacted_revision or 0 for each in facts.members]
-    # A large store takes longer than the usual timeout. A second compaction at the same revision is an error, too.
-    # Either would end a chain of commands.
-    command = f"etcdctl compaction --physical --command-timeout=1h {max(revisions)}"
-    return command if max(revisions) > max(compacted) else "true"
+        if each.status is None or not each.is_leader or not each.metrics:
+            continue
+        compactions = each.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count") or 0
+        is_regular = compactions > 1 and each.is_recent("etcd_debugging_mvcc_db_compaction_last", facts.now)
+        kept = each.status.header.revision - max(int(each.metric("etcd_debugging_mvcc_compact_revision") or 0), 0)
+        old = kept - (each.metric("etcd_debugging_mvcc_keys_total") or 0)
+        if old > OLD_REVISIONS_MAX and not (is_regular or each.compacts_by_itself or each.has_retention_flag):
+            text = f"The history has {kept:,} revisions, and nothing seems to compact it regularly."
+            yield Finding(text, "etcd --auto-compaction-retention=1h  # on all members; or as long as you need it")
 
 
 def check_syncs(facts: ClusterFacts) -> Iterator[Finding]:
+    name = "etcd_disk_wal_fsync_duration_seconds_bucket"
     for each in facts.members:
-        buckets = each.metrics.get("etcd_disk_wal_fsync_duration_seconds_bucket", {})
-        total = int(buckets.get("+Inf", 0))
-        slow = total - int(buckets.get(SYNC_SECONDS_MAX, total))
-        if slow >= SLOW_SYNCS_MIN and slow > SLOW_SYNCS_SHARE_MAX * total:
-            text = f"Of the {total:,} syncs of {each.name}, {slow:,} took more than {SYNC_SECONDS_MAX} s."
-            yield Finding(text, f"etcd --wal-dir=DIR  # move member/wal of {each.name} to a faster disk of its own")
+        counts = [
+            (*(each.count_in_survey(name, bound) for bound in ("+Inf", SYNC_SECONDS_MAX)), SLOW_SYNCS_IN_SURVEY_MIN)
+        ]
+        if each.is_recent(_START, facts.now) and (buckets := each.metrics.get(name)):
+            counts.append((int(buckets["+Inf"]), int(buckets.get(SYNC_SECONDS_MAX, buckets["+Inf"])), SLOW_SYNCS_MIN))
+        for total, fast, slow_min in counts:
+            if (slow := total - fast) >= slow_min and slow > SLOW_SYNCS_SHARE_MAX * total:
+                text = f"Of the last {total:,} syncs of {each.name}, {slow:,} took more than {SYNC_SECONDS_MAX} s."
+                yield Finding(text, f"etcd --wal-dir=DIR  # move member/wal of {each.name} to a faster disk of its own")
+                break
 
 
 def check_leader_changes(facts: ClusterFacts) -> Iterator[Finding]:
+    """Go's members count only since their start. Of an older one, only the changes during the survey are recent."""
+    name = "etcd_server_leader_changes_seen_total"
     for each in facts.members:
-        # The first leader that a member sees counts as a change.
-        changes = int(each.metric("etcd_server_leader_changes_seen_total") or 0) - 1
-        ahead = each.clock_offset[0] if each.clock_offset else 0
-        minutes = max(facts.now + ahead - (each.metric("process_start_time_seconds") or 0), 60) / 60
-        if changes > LEADER_CHANGES_HOURLY_MAX * max(minutes / 60, 1):
-            text = f"Member {each.name} has seen the leader change {changes} times in {minutes:,.0f} min."
-            yield Finding(text, "etcd --heartbeat-interval=250 --election-timeout=2500  # on all members")
-            return
+        changes = each.metric("etcdkit_leader_changes_last_hour")
+        if changes is None and each.is_recent(_START, facts.now):
+            changes = (each.metric(name) or 0) - 1  # The first leader that a member sees counts as a change.
+        if changes is None and (changes := each.count_in_survey(name)):
+            text = f"Member {each.name} has seen the leader change while it was examined."
+        elif changes > LEADER_CHANGES_HOURLY_MAX:
+            text = f"Member {each.name} has seen the leader change {changes:.0f} times in the last hour."
+        else:
+            continue
+        yield Finding(text, "etcd --heartbeat-interval=250 --election-timeout=2500  # on all members")
+        return
 
 
 def check_clocks(facts: ClusterFacts) -> Iterator[Finding]:
@@ -212,18 +308,63 @@ def check_certificates(facts: ClusterFacts) -> Iterator[Finding]:
 def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:
     if urls := [url for each in facts.members for url in each.open_urls]:
         text = f"Clients need neither a password nor a certificate at {', '.join(urls)}."
-        command = "etcdctl user add root && etcdctl user grant-role root root"
-        yield Finding(text, f"{command}  # give each client a user, or it is locked out; then: etcdctl auth enable")
+        etcdctl = facts.etcdctl()
+        command = f"{etcdctl} user add root && {etcdctl} user grant-role root root"
+        yield Finding(text, f"{command}  # give each client a user, or it is locked out; then: {etcdctl} auth enable")
+    elif urls := [url for each in facts.members for url in each.open_peer_urls]:
+        command = "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA  # on all members, with https as peer URLs"
+        yield Finding(f"The peer port serves keys without a password or a certificate at {', '.join(urls)}.", command)
+    if urls := [url for each in facts.members for url in each.open_v2_urls]:
+        command = "etcd --client-cert-auth --trusted-ca-file=CA  # on all members; or add v2 users, and restrict guest"
+        yield Finding(f"The v2 API serves keys without a password or a certificate at {', '.join(urls)}.", command)
+
+
+def check_is_complete(facts: ClusterFacts, found: list[Finding]) -> Iterator[Finding]:
+    """Report the checks that could not run. If members fail, the findings about that stand for what they hide."""
+    if not facts.members and not facts.wants("quorum"):
+        yield _describe_silence(facts)
+    unchecked = dict(facts.unchecked)
+    has_cause = any(each.check in ("members", "commits", "agreement") for each in found)
+    if facts.members and not has_cause and not (facts.wants("quorum") and facts.may_fail < 0):
+        unchecked |= dict(_list_unseen(facts))
+    for what, checks in sorted(unchecked.items()):
+        if checks:
+            command = (
+                f"{facts.etcdctl(*facts.endpoints, timeout='1m')} doctor  # or accept it: --skip={','.join(checks)}"
+            )
+            yield Finding(f"Could not check {what}.", command)
+
+
+def _list_unseen(facts: ClusterFacts) -> Iterator[tuple[str, list[str]]]:
+    """Yield what has not answered, with the checks that need it."""
+    for each in facts.members:
+        if each.status is None and each.endpoint:
+            needs = ["agreement", "quota", "space", "versions", "authentication"]
+            needs += [] if each.member.isLearner else ["commits", "hashes"]
+            needs += [] if each.metrics else ["learners", "lag", *METRIC_CHECKS]
+            yield f"the status of {each.name}: {each.error}", facts.wants(*dict.fromkeys(needs))
+        elif each.status is not None and not each.has_leader:
+            yield f"member {each.name}: it has no leader", facts.wants("commits", "agreement", "members", "learners")
+        if each.metric("etcdkit_defrag_needed_bytes") == 0:
+            yield f"the disk of {each.name}: it cannot read its free space", facts.wants("disk")
+    if facts.alarms is None:
+        yield "the cluster: it has committed no request", facts.wants("alarms", "syncs")
+    if not any(each.is_leader for each in facts.members):
+        yield "the leader: it has not answered", facts.wants("history")
 
 
 CHECKS: Final[dict[str, Callable[[ClusterFacts], Iterator[Finding]]]] = {
     "quorum": check_quorum,
+    "commits": check_commits,
+    "agreement": check_agreement,
     "members": check_members,
+    "learners": check_learners,
     "lag": check_lag,
     "hashes": check_hashes,
     "alarms": check_alarms,
     "quota": check_quota,
     "space": check_space,
+    "disk": check_disk,
     "history": check_history,
     "syncs": check_syncs,
     "leader-changes": check_leader_changes,

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
+import shlex
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -10,6 +13,20 @@ from etcdkit.base.ids import format_id
 from etcdkit.pb import rpc_pb2 as rpc
 
 _PLAIN_NAME: Final = re.compile(r"[\w.:/@-]+", re.ASCII)
+
+
+# The checks that need more than the status of a member.
+METRIC_CHECKS: Final = ("quota", "space", "disk", "history", "syncs", "leader-changes", "clocks", "certificates")
+# What a member has counted since its start is recent, if it has started within this time.
+RECENT_SECONDS: Final = 3600
+
+
+class EtcdctlFlags(NamedTuple):
+    """The flags with which etcdctl reaches the cluster, without endpoints and secrets. Empty ones are left out."""
+
+    values: Mapping[str, str]
+    # By flag, the variables that the operator's shell has. etcdctl refuses a flag beside its variable.
+    variables: Mapping[str, str] = {}
 
 
 class Hash(NamedTuple):
@@ -27,14 +44,19 @@ class MemberFacts:
     member: rpc.Member
     endpoint: str = ""
     error: str = ""  # why there is no status
+    other_cluster: int = 0  # the id of the cluster that answers in its place
+    commit_error: str = ""  # why a request through its log has failed
     status: rpc.StatusResponse | None = None
     later_status: rpc.StatusResponse | None = None  # read after the first ones of all members have arrived
     metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # by name, then by the value of the last label
+    first_metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # of the beginning of the survey
     hash: Hash | None = None
-    compacted_revision: int | None = None  # 0: never
+    has_retention_flag: bool = False  # its command line turns automatic compaction on
     clock_offset: tuple[float, float] | None = None  # the least and the most by which its clock is ahead of ours
     expiries: dict[str, int] = field(default_factory=dict)  # Unix seconds, by where the certificate is
     open_urls: list[str] = field(default_factory=list)  # those that serve keys to a client without credentials
+    open_peer_urls: list[str] = field(default_factory=list)
+    open_v2_urls: list[str] = field(default_factory=list)
 
     @property
     def name(self) -> str:
@@ -49,19 +71,67 @@ class MemberFacts:
     def has_leader(self) -> bool:
         return bool(self.status.leader if self.status is not None else self.metric("etcd_server_has_leader"))
 
+    @property
+    def is_leader(self) -> bool:
+        return self.status is not None and self.status.leader == self.member.ID
+
+    @property
+    def works(self) -> bool:
+        return self.has_leader and not self.commit_error
+
+    @property
+    def compacts_by_itself(self) -> float | None:
+        """Go's members do not tell it in their metrics."""
+        return self.metric("etcdkit_auto_compaction_enabled")
+
     def metric(self, name: str) -> float | None:
         return self.metrics.get(name, {}).get("")
+
+    def count_in_survey(self, name: str, label: str = "") -> int:
+        """Return how much a counter has grown while the cluster was examined."""
+        return int(self.metrics.get(name, {}).get(label, 0) - self.first_metrics.get(name, {}).get(label, 0))
+
+    def is_recent(self, metric: str, now: float) -> bool:
+        """Return whether a metric has a time of the last RECENT_SECONDS, by the member's clock."""
+        return now + (self.clock_offset[0] if self.clock_offset else 0) - (self.metric(metric) or 0) < RECENT_SECONDS
 
 
 @dataclass(kw_only=True)
 class ClusterFacts:
     now: float  # Unix seconds
+    endpoints: list[str]  # the given ones
+    flags: EtcdctlFlags
+    checks: list[str]  # those that are not skipped
+    cluster_id: int = 0
     members: list[MemberFacts] = field(default_factory=list)
+    member_lists: dict[str, list[int]] = field(default_factory=dict)  # the ids that each given endpoint lists
     list_error: str = ""  # why there are no members
-    has_committed: bool = False  # a request that needs a quorum has succeeded
-    alarms: list[rpc.AlarmMember] = field(default_factory=list)
+    leader_by_endpoint: dict[str, bool] = field(default_factory=dict)  # then: whether their metrics show a leader
+    alarms: list[rpc.AlarmMember] | None = None  # None: no request that needs a quorum has succeeded
     expiries: dict[str, int] = field(default_factory=dict)  # of certificates that belong to no known member
-    unchecked: list[str] = field(default_factory=list)  # what could not be read, and why
+    unchecked: dict[str, list[str]] = field(default_factory=dict)  # what could not be read, and the checks that need it
+
+    def wants(self, *checks: str) -> list[str]:
+        """Return those of the checks that are not skipped."""
+        return [name for name in checks if name in self.checks]
+
+    def note_unchecked(self, what: str, *checks: str) -> None:
+        if wanted := self.wants(*checks):
+            self.unchecked[what] = wanted
+
+    def etcdctl(self, *endpoints: str, timeout: str = "") -> str:
+        """Return the beginning of a command for this cluster; by default for the voters that work."""
+        chosen = endpoints or [each.endpoint for each in self.voters if each.works] or self.endpoints
+        values = {"endpoints": ",".join(chosen), **self.flags.values, "command-timeout": timeout}
+        words = ["etcdctl"]
+        for name, value in values.items():
+            if value:
+                text = shlex.quote(os.path.abspath(value) if name in ("cacert", "cert", "key") else value)
+                if name in self.flags.variables:
+                    words.insert(0, f"{self.flags.variables[name]}={text}")
+                else:
+                    words.append(f"--{name}={text}")
+        return " ".join(words)
 
     @property
     def voters(self) -> list[MemberFacts]:
@@ -69,7 +139,7 @@ class ClusterFacts:
 
     @property
     def working_voters(self) -> int:
-        return sum(each.has_leader for each in self.voters)
+        return sum(each.works for each in self.voters)
 
     @property
     def quorum(self) -> int:
@@ -83,4 +153,4 @@ class ClusterFacts:
     @property
     def has_hidden_voters(self) -> bool:
         """Whether voters work that do not answer here: behind a firewall, or at a URL of another network."""
-        return self.may_fail < 0 and self.has_committed
+        return self.may_fail < 0 and self.alarms is not None

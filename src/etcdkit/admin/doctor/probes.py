@@ -1,22 +1,28 @@
-"""What a member's ports show without a login: metrics, clock, certificate, and whether they serve keys."""
+"""What a member's ports show without a login: metrics, clock, certificate, flags, and whether they serve keys."""
 
 from __future__ import annotations
 
+import asyncio
+import json
+import re
 import socket
 import ssl
 import time
 from email.utils import parsedate_to_datetime
 from typing import Final
 
-from etcdkit.admin.member_metrics import fetch_metrics, parse_metrics
+from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
+from etcdkit.admin.http import NoResponse
+from etcdkit.admin.member_metrics import fetch_metrics, fetch_page, parse_metrics
 from etcdkit.base.certificate_expiry import find_expiry
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty, UserNotFound
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.embed.settings.urls import split_host_port
 
 # The header Date has whole seconds, and a server may keep one for a second.
 DATE_AGE_SECONDS_MAX: Final = 2.0
+_RETENTION_FLAG: Final = re.compile(r"-auto-compaction-retention[= ][0.]*[1-9]")
 
 
 def read_metrics(
@@ -49,15 +55,40 @@ def read_expiry(url: str, seconds: float) -> int:
     return expiry
 
 
-async def is_open(url: str, seconds: float, *, uses_tls: bool) -> bool:
-    """Return whether a client without a password and without a certificate may read keys."""
+def has_retention_flag(endpoint: str, context: ssl.SSLContext | None, seconds: float) -> bool:
+    """Return whether the member shows a command line that turns automatic compaction on."""
+    try:
+        words = json.loads(fetch_page(endpoint, "/debug/vars", context, seconds=seconds).body)["cmdline"]
+        return bool(_RETENTION_FLAG.search(" ".join(words)))
+    except (NoResponse, OSError, ValueError, LookupError, TypeError):
+        return False
+
+
+async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: bool) -> tuple[bool, bool]:
+    """Return whether a client without a password and a certificate may read v3 keys, and whether it gets v2 keys.
+
+    Raise ConnectionError if the port neither serves nor refuses it.
+    """
+    # Go's peer port begins TLS twice for gRPC, so no request arrives.
+    may_be_silent, has_v2_keys = is_peer and uses_tls, False
+    try:
+        context = _anonymous_context() if uses_tls else None
+        has_v2_keys = lists_keys(await asyncio.to_thread(fetch_page, url, KEYS_PATH, context, seconds=seconds))
+    except TimeoutError:
+        raise ConnectionError("no answer in time") from None
+    except NoResponse as error:
+        if str(error).startswith("dial "):
+            raise ConnectionError(str(error)) from None
+        may_be_silent = may_be_silent or uses_tls  # It wants a certificate.
     context = _anonymous_context() if uses_tls else None
     async with AsyncRpcClient([url], dial_timeout=seconds, command_timeout=seconds, ssl_context=context) as client:
         try:
             await client.kv.get(b"\0", count_only=True, serializable=True)
-        except EtcdError:
-            return False
-    return True
+        except EtcdError as error:
+            if may_be_silent or isinstance(error, PermissionDenied | UserEmpty | UserNotFound):
+                return False, has_v2_keys
+            raise ConnectionError(str(error)) from None
+    return True, has_v2_keys
 
 
 def _anonymous_context() -> ssl.SSLContext:

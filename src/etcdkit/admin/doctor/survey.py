@@ -1,21 +1,21 @@
-"""Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes nothing.
+"""Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
-What cannot be read is noted in `unchecked`, so that a report without findings does not claim too much.
+    member list > status, metrics and ports of each member > hashes > status > requests through the log > metrics
+
+What cannot be read is noted with the checks that need it.
 """
 
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Awaitable, Mapping
-from contextlib import suppress
+from collections.abc import Awaitable
 from math import inf
 from pathlib import Path
 from typing import Final, TypeVar
 
 from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.doctor import probes
-from etcdkit.admin.doctor.facts import ClusterFacts, Hash, MemberFacts
+from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, Hash, MemberFacts
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
@@ -23,36 +23,43 @@ from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmp
 from etcdkit.base.ids import format_id
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.pb import rpc_pb2 as rpc
 
 ResponseT = TypeVar("ResponseT")
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
-_REFUSALS: Final = (AuthFailed, PermissionDenied, UserEmpty)
+# So many requests go through the log of each voter, so that an idle one has recent syncs, too.
+SYNC_PROBES: Final = 6
 
 
 class Survey:
-    """One reading of one cluster."""
+    """One reading of one cluster. It fills `facts`."""
 
-    def __init__(self, access: ClusterAccess, flags: Mapping[str, str]) -> None:
+    def __init__(self, access: ClusterAccess, facts: ClusterFacts) -> None:
         self._access = access
-        self._flags = flags
-        self._context = access.make_ssl_context()
+        self._facts = facts
+        self._context = access.make_ssl_context()  # for HTTP/1.1
         self._clients: dict[str, AsyncRpcClient] = {}
-        self._facts = ClusterFacts(now=time.time())
 
-    async def run(self) -> ClusterFacts:
-        """Raise ClusterRefused if the cluster refuses the user."""
+    async def run(self) -> None:
+        """Raise ClusterRefused."""
         facts = self._facts
         try:
             await self._list_members()
-            self._read_own_certificates()
+            if facts.wants("certificates"):
+                self._read_own_certificates()
             await asyncio.gather(*map(self._read_member, facts.members))
-            await self._read_hashes()
-            await asyncio.gather(self._read_alarms(), *map(self._read_later_status, facts.members))
+            answering = [each for each in facts.members if each.status is not None]
+            if facts.wants("hashes"):
+                await self._read_hashes()
+            if facts.wants("agreement", "lag", "hashes"):
+                await asyncio.gather(*map(self._read_later_status, answering))
+            if facts.wants("commits", "quorum", "alarms", "syncs"):
+                await asyncio.gather(*map(self._commit, facts.voters))
+            if facts.wants("syncs", "leader-changes"):
+                await asyncio.gather(*(self._read_metrics(each) for each in facts.members if each.metrics))
         finally:
             await asyncio.gather(*(client.close() for client in self._clients.values()))
-        facts.unchecked.sort()
-        return facts
 
     def _client(self, endpoint: str) -> AsyncRpcClient:
         if endpoint not in self._clients:
@@ -61,22 +68,18 @@ class Survey:
 
     async def _list_members(self) -> None:
         """Take the list of the newest term: a member that is cut off may have an old one."""
-        given = self._access.endpoints
+        facts, given = self._facts, self._facts.endpoints
         calls = [self._client(each).cluster.member_list(linearizable=False) for each in given]  # needs no quorum
-        results = await asyncio.gather(*map(_attempt, calls))
-        lists = {each: found for each, found in zip(given, results, strict=True) if not isinstance(found, EtcdError)}
+        results = dict(zip(given, await asyncio.gather(*map(_attempt, calls)), strict=True))
+        errors = {each: found for each, found in results.items() if isinstance(found, EtcdError)}
+        lists = {each: found for each, found in results.items() if not isinstance(found, EtcdError)}
         # A gRPC proxy lists proxies in place of the members, without ids.
         proxies = [each for each, found in lists.items() if not any(member.ID for member in found.members)]
         lists = {each: found for each, found in lists.items() if each not in proxies}
         if not lists:
-            _exit_if_refused(results)
-            for each, is_learner in zip(given, await asyncio.gather(*map(self._is_learner, given)), strict=True):
-                if each in proxies or is_learner:
-                    kind = "a gRPC proxy" if each in proxies else "a learner"
-                    raise ClusterRefused(f"{each} is {kind}: doctor needs the endpoint of a voter (--endpoints)")
-            self._facts.list_error = "; ".join(f"{each}: {error}" for each, error in zip(given, results, strict=True))
-            for each in filter(self._uses_tls, given):  # an expired certificate may be the cause
-                self._facts.expiries |= await self._read_served_certificate(each)
+            _raise_if_refused(list(errors.values()), AuthFailed)
+            await asyncio.gather(*(self._read_without_list(each, is_proxy=each in proxies) for each in given))
+            facts.list_error = "; ".join(f"{each}: {error}" for each, error in errors.items())
             return
         if len({found.header.cluster_id for found in lists.values()}) > 1:
             ids = ", ".join(f"{each}: {format_id(found.header.cluster_id)}" for each, found in lists.items())
@@ -85,61 +88,100 @@ class Survey:
         known = {found.header.member_id: each for each, found in lists.items()}
         newest = max(lists.values(), key=lambda found: found.header.raft_term)
         members = sorted(newest.members, key=lambda member: (member.name, member.ID))
-        self._facts.members = [MemberFacts(member=member, endpoint=known.get(member.ID, "")) for member in members]
+        facts.cluster_id = newest.header.cluster_id
+        facts.members = [MemberFacts(member=member, endpoint=known.get(member.ID, "")) for member in members]
+        facts.member_lists = {each: sorted(member.ID for member in found.members) for each, found in lists.items()}
+        advertised = {Endpoint(url).address for member in members for url in member.clientURLs}
+        for each, error in errors.items():
+            if Endpoint(each).address not in advertised:
+                facts.note_unchecked(f"the endpoint {each}: {error}", "members")
 
-    async def _is_learner(self, endpoint: str) -> bool:
-        """Ask the metrics: the refusal of a learner of 3.5 is retried until it looks like a timeout."""
-        context, seconds = self._context, self._access.command_seconds
+    async def _read_without_list(self, endpoint: str, *, is_proxy: bool) -> None:
+        """Ask the metrics. A login needs a quorum, and the refusal of a learner of 3.5 looks like a timeout."""
         try:
-            metrics, _ = await asyncio.to_thread(probes.read_metrics, endpoint, context, seconds)
+            metrics, _ = await asyncio.to_thread(
+                probes.read_metrics, endpoint, self._context, self._access.command_seconds
+            )
         except NoMetrics:
-            return False
-        return bool(metrics.get("etcd_server_is_learner", {}).get(""))
+            metrics = {}
+        if is_proxy or metrics.get("etcd_server_is_learner", {}).get(""):
+            kind = "a gRPC proxy" if is_proxy else "a learner"
+            raise ClusterRefused(f"{endpoint} is {kind}: doctor needs the endpoint of a voter (--endpoints)")
+        if "etcd_server_has_leader" in metrics:
+            self._facts.leader_by_endpoint[endpoint] = bool(metrics["etcd_server_has_leader"].get(""))
+        if self._facts.wants("certificates") and self._uses_tls(endpoint):  # an expired one may be the cause
+            self._facts.expiries |= await self._read_served_certificate(endpoint)
 
     def _read_own_certificates(self) -> None:
         for flag in ("cert", "cacert"):
-            path = Path(self._flags.get(flag, ""))
+            path = Path(self._facts.flags.values.get(flag, ""))
             # A bundle, such as the system's, may have expired CAs. If a member has answered, it needs none of them.
             after = self._facts.now if flag == "cacert" and self._facts.members else -inf
             if path.is_file() and (expiry := find_first_expiry(path.read_bytes(), after=after)) is not None:
                 self._facts.expiries[f"{path} (--{flag})"] = expiry
 
     async def _read_member(self, each: MemberFacts) -> None:
+        facts = self._facts
         # A given endpoint may be a proxy, which passes each request to another member.
         if not each.endpoint or await self._read_status(each, [each.endpoint]):
             await self._read_status(each, list(each.member.clientURLs))
-        await asyncio.gather(self._read_metrics(each), self._read_certificates(each), self._find_open_urls(each))
-        if each.answers and each.status is None:  # a learner takes no logins, nor does a member without a leader
-            self._facts.unchecked.append(f"the status of {each.name}: {each.error}")
+        reads = []
+        # Metrics have no cluster id. Without a status they tell whether the member runs: a learner takes no logins.
+        if each.endpoint and not each.other_cluster and (each.status is None or facts.wants(*METRIC_CHECKS)):
+            reads.append(self._read_metrics(each))
+        if facts.wants("certificates"):
+            reads.append(self._read_certificates(each))
+        if facts.wants("authentication") and each.status is not None:
+            reads.append(self._find_open_ports(each))
+        await asyncio.gather(*reads)
+        if facts.wants("history") and each.is_leader and each.metrics and each.compacts_by_itself is None:
+            arguments = each.endpoint, self._context, self._access.command_seconds
+            each.has_retention_flag = await asyncio.to_thread(probes.has_retention_flag, *arguments)
 
     async def _read_status(self, each: MemberFacts, candidates: list[str]) -> bool:
         """Return whether another member has answered in its place."""
         results = await asyncio.gather(*(_attempt(self._client(url).maintenance.status()) for url in candidates))
-        _exit_if_refused(results)
+        _raise_if_refused([found for found in results if isinstance(found, EtcdError)])
         for url, found in zip(candidates, results, strict=True):
-            if isinstance(found, EtcdError):
-                each.endpoint, each.error = url, str(found)
-            elif found.header.member_id != each.member.ID:
-                each.endpoint, each.error = url, f"member {format_id(found.header.member_id)} answers there"
-            else:
-                each.endpoint, each.error, each.status = url, "", found
-                return False
+            if each.other_cluster:
+                break
+            each.endpoint, each.error = url, self._describe_failure(each, found)
+            if not isinstance(found, EtcdError):
+                if not each.error:
+                    each.status = found
+                    return False
+                if found.header.cluster_id != self._facts.cluster_id:
+                    each.other_cluster = found.header.cluster_id
         return not all(isinstance(found, EtcdError) for found in results)
 
+    def _describe_failure(
+        self, each: MemberFacts, found: rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | EtcdError
+    ) -> str:
+        """Return why this is no answer of the member; nothing if it is one."""
+        if isinstance(found, EtcdError):
+            return str(found)
+        if found.header.cluster_id != self._facts.cluster_id:
+            return f"cluster {format_id(found.header.cluster_id)} answers there"
+        return (
+            ""
+            if found.header.member_id == each.member.ID
+            else f"member {format_id(found.header.member_id)} answers there"
+        )
+
     async def _read_metrics(self, each: MemberFacts) -> None:
-        if not each.endpoint:
-            return
-        context, seconds = self._context, self._access.command_seconds
+        seconds = self._access.command_seconds
         try:
-            metrics, offset = await asyncio.to_thread(probes.read_metrics, each.endpoint, context, seconds)
+            metrics, offset = await asyncio.to_thread(probes.read_metrics, each.endpoint, self._context, seconds)
             if format_id(each.member.ID) not in metrics.get("etcd_server_id", {}):
                 raise NoMetrics("they are not this member's")
         except NoMetrics as error:
             if each.status is not None:
-                self._facts.unchecked.append(f"clock, syncs and leader changes of {each.name}: /metrics: {error}")
+                self._facts.note_unchecked(f"/metrics of {each.name}: {error}", *METRIC_CHECKS)
             return
-        each.metrics, each.clock_offset = metrics, offset
+        each.first_metrics, each.metrics, each.clock_offset = each.metrics or metrics, metrics, offset
         each.expiries |= {path: int(expiry) for path, expiry in metrics.get(EXPIRY_METRIC, {}).items()}
+        if offset is None:
+            self._facts.note_unchecked(f"the clock of {each.name}: /metrics has no date", "clocks")
 
     async def _read_certificates(self, each: MemberFacts) -> None:
         member = each.member
@@ -150,19 +192,26 @@ class Survey:
         try:
             return {url: await asyncio.to_thread(probes.read_expiry, url, self._access.dial_seconds)}
         except (OSError, ValueError) as error:
-            self._facts.unchecked.append(f"the certificate of {url}: {error}")
+            self._facts.note_unchecked(f"the certificate of {url}: {error}", "certificates")
             return {}
 
-    async def _find_open_urls(self, each: MemberFacts) -> None:
-        if each.status is None:
-            return
-        for url in each.member.clientURLs:
-            if await probes.is_open(url, self._access.dial_seconds, uses_tls=self._uses_tls(url)):
-                each.open_urls.append(url)
-        url = each.endpoint  # from here, the advertised ones may be out of reach
-        if not each.open_urls and url not in each.member.clientURLs:
-            if await probes.is_open(url, self._access.dial_seconds, uses_tls=self._uses_tls(url)):
-                each.open_urls.append(url)
+    async def _find_open_ports(self, each: MemberFacts) -> None:
+        assert each.status is not None
+        # From here, the advertised URLs may be out of reach. Only up to 3.5, the peer port serves the KV API.
+        urls = {Endpoint(url).address: url for url in (each.endpoint, *each.member.clientURLs)}.values()
+        peer_urls = list(each.member.peerURLs) if each.status.version.startswith(("3.4.", "3.5.")) else []
+        for url in (*urls, *peer_urls):
+            try:
+                has_v3, has_v2 = await probes.find_open_apis(
+                    url, self._access.dial_seconds, uses_tls=self._uses_tls(url), is_peer=url in peer_urls
+                )
+            except ConnectionError as error:
+                self._facts.note_unchecked(f"who may use {url}: {error}", "authentication")
+                continue
+            if has_v3:
+                (each.open_peer_urls if url in peer_urls else each.open_urls).append(url)
+            if has_v2:
+                each.open_v2_urls.append(url)
 
     async def _read_hashes(self) -> None:
         """Hash the present state; under writes also a revision that all voters have. Learners take no such request.
@@ -171,48 +220,46 @@ class Survey:
         present state tells the compacted revision, and is comparable if nothing was written since.
         """
         asked = [each for each in self._facts.voters if each.status is not None]
-        await asyncio.gather(*(self._read_hash(each, 0) for each in asked))
-        asked = [each for each in asked if each.compacted_revision is not None]
+        has_answered = await asyncio.gather(*(self._read_hash(each, 0) for each in asked))
+        asked = [each for each, is_read in zip(asked, has_answered, strict=True) if is_read]
         if not _are_comparable(asked):
             revision = min(each.status.header.revision for each in asked if each.status is not None)
-            await asyncio.gather(*(self._read_hash(each, revision) for each in asked))
-            if not _are_comparable(asked):
-                self._facts.unchecked.append("some hashes: the members are not at the same compaction")
+            if all(await asyncio.gather(*(self._read_hash(each, revision) for each in asked))) and not _are_comparable(
+                asked
+            ):
+                self._facts.note_unchecked("some hashes: the members are not at the same compaction", "hashes")
 
-    async def _read_hash(self, each: MemberFacts, revision: int) -> None:
+    async def _read_hash(self, each: MemberFacts, revision: int) -> bool:
+        """Return whether the member has answered."""
         assert each.status is not None
-        try:
-            found = await self._client(each.endpoint).maintenance.hash_kv(revision)
-        except EtcdError as error:
-            self._facts.unchecked.append(f"the hash of {each.name}: {error}")
-            return
-        if found.header.member_id != each.member.ID:
-            self._facts.unchecked.append(f"the hash of {each.name}: another member answers at {each.endpoint}")
-            return
-        if not revision:
-            each.compacted_revision = max(found.compact_revision, 0)
+        found = await _attempt(self._client(each.endpoint).maintenance.hash_kv(revision))
+        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
+            self._facts.note_unchecked(f"the hash of {each.name}: {failure}", "hashes")
+            return False
         # The header of etcd 3.5 may be newer than its hash, unless nothing was written meanwhile.
         unchanged = found.header.revision if found.header.revision == each.status.header.revision else 0
         if last := revision or found.hash_revision or unchanged:
             each.hash = Hash(found.compact_revision, last, found.hash)
+        return True
 
     async def _read_later_status(self, each: MemberFacts) -> None:
-        if each.status is not None:
-            with suppress(EtcdError):
-                found = await self._client(each.endpoint).maintenance.status()
-                if found.header.member_id == each.member.ID:
-                    each.later_status = found
+        found = await _attempt(self._client(each.endpoint).maintenance.status())
+        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
+            self._facts.note_unchecked(f"the second status of {each.name}: {failure}", "agreement", "lag", "hashes")
+        else:
+            each.later_status = found
 
-    async def _read_alarms(self) -> None:
-        """The request needs a quorum."""
-        for each in self._facts.voters:
-            if each.status is not None and each.has_leader:
-                with suppress(EtcdError):
-                    self._facts.alarms = list((await self._client(each.endpoint).maintenance.alarms()).alarms)
-                    self._facts.has_committed = True
+    async def _commit(self, each: MemberFacts) -> None:
+        """Ask for the alarms. That request is an entry of the log, which the member must apply, as it does a put."""
+        if each.has_leader and each.status is None:
+            each.commit_error = each.error  # So is a login.
+        elif each.has_leader:
+            for _ in range(SYNC_PROBES if self._facts.wants("syncs") else 1):
+                found = await _attempt(self._client(each.endpoint).maintenance.alarms())
+                each.commit_error = self._describe_failure(each, found)
+                if each.commit_error or isinstance(found, EtcdError):
                     return
-        if self._facts.members:
-            self._facts.unchecked.append("the alarms: no member with a leader has answered")
+                self._facts.alarms = list(found.alarms)
 
     def _uses_tls(self, url: str) -> bool:
         return Endpoint(url).uses_tls(self._context is not None)
@@ -230,7 +277,7 @@ async def _attempt(call: Awaitable[ResponseT]) -> ResponseT | EtcdError:
         return error
 
 
-def _exit_if_refused(results: list[ResponseT | EtcdError]) -> None:
-    for error in results:
-        if isinstance(error, _REFUSALS):
+def _raise_if_refused(errors: list[EtcdError], *also: type[EtcdError]) -> None:
+    for error in errors:
+        if isinstance(error, (PermissionDenied, UserEmpty, *also)):
             raise ClusterRefused(f"{error}: doctor needs a user with the role root (--user)")

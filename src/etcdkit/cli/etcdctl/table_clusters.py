@@ -71,8 +71,8 @@ DOCTOR: Final = Command(
     "doctor",
     "[options]",
     "Finds problems of a cluster, and names the commands that mend them",
-    details="""It asks all members, and changes nothing. The exit code is 0 without a finding, 1 with warnings, and 2 if
-a finding is critical or the cluster cannot be examined.""",
+    details="""It asks all members, and changes nothing. The exit code is 0 if each check ran and passed,
+1 with warnings, and 2 if a finding is critical or the cluster cannot be examined.""",
     flags=(CommandFlag("skip", STRINGS, "", "checks whose findings you accept, such as authentication,quorum"),),
     module="doctor",
     is_addition=True,

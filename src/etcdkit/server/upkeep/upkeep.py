@@ -65,6 +65,7 @@ class Upkeep:
             wall_ns=environment.wall_ns,
         )
         self._auto_compaction = None if compactor is None else AutoCompaction(compactor, service, tasks, log)
+        self.compacts_by_itself = compactor is not None or settings.reclaim_space_at_percent > 0
         self.maintenance = Maintenance(
             loop=loop,
             raft=raft,

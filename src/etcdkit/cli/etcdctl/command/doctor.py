@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from typing import Final
 
-from etcdkit.admin.doctor.checks import CHECKS, Finding
-from etcdkit.admin.doctor.facts import ClusterFacts
-from etcdkit.admin.doctor.survey import Survey
+from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
+from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
+from etcdkit.admin.doctor.facts import EtcdctlFlags
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
-from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.session import Session, variable_of
 
 # The exit codes that monitoring systems expect of a check.
 WARNING: Final = 1
@@ -27,40 +26,47 @@ def run(session: Session) -> None:
     if unknown := [name for name in skipped if name not in CHECKS]:
         raise Exit(BAD_ARGS, f"--skip: there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
 
-    facts = asyncio.run(Survey(session, {name: session.flags.string(name) for name in ("cert", "cacert")}).run())
-    findings = [(name, finding) for name, check in CHECKS.items() if name not in skipped for finding in check(facts)]
-    findings.sort(key=lambda pair: not pair[1].is_critical)
-    print(_format_json(facts, findings) if session.format == "json" else _format_text(facts, findings))
-    if findings:
-        raise Exit(CRITICAL if findings[0][1].is_critical else WARNING)
+    found = examine(session, _read_flags(session), skipped)
+    print(_format_json(found) if session.format == "json" else _format_text(found))
+    if found.findings:
+        raise Exit(CRITICAL if found.findings[0].is_critical else WARNING)
+
+
+def _read_flags(session: Session) -> EtcdctlFlags:
+    flags = session.flags
+    values = {name: flags.string(name) for name in ("cacert", "cert", "key")}
+    values["user"] = flags.string("user").partition(":")[0]
+    values["insecure-skip-tls-verify"] = "true" * flags.boolean("insecure-skip-tls-verify")
+    values["insecure-transport"] = "" if flags.boolean("insecure-transport") else "false"
+    if flags.string("discovery-srv") and not flags.boolean("insecure-discovery"):  # The certificates have that name.
+        values |= {name: flags.string(name) for name in ("discovery-srv", "discovery-srv-name")}
+        values["insecure-discovery"] = "false"
+    names = (*values, "endpoints", "command-timeout")
+    return EtcdctlFlags(values, {name: variable_of(name) for name in names if variable_of(name) in session.environment})
 
 
 def _severity(finding: Finding) -> str:
     return "critical" if finding.is_critical else "warning"
 
 
-def _format_text(facts: ClusterFacts, findings: list[tuple[str, Finding]]) -> str:
+def _format_text(found: Diagnosis) -> str:
     lines = []
-    if facts.may_fail >= 0:
-        lines.append(f"{facts.working_voters} of {len(facts.voters)} voters work; {facts.may_fail} more may fail.")
-    for name, finding in findings:
-        lines += [f"{_severity(finding)} ({name}): {finding.text}", f"    {finding.command}"]
-    lines += [f"not checked: {what}" for what in facts.unchecked]
-    if not findings:
-        lines.append("No problem found.")
-    # URLs, paths and errors come from the cluster, and must not steer the terminal.
-    return "\n".join("".join(each if each.isprintable() else ascii(each)[1:-1] for each in line) for line in lines)
+    if found.may_fail >= 0:
+        lines.append(f"{found.working_voters} of {found.voters} voters work; {found.may_fail} more may fail.")
+    for finding in found.findings:
+        lines += [f"{_severity(finding)} ({finding.check}): {finding.text}", f"    {finding.command}"]
+    return "\n".join(lines if found.findings else [*lines, "No problem found."])
 
 
-def _format_json(facts: ClusterFacts, findings: list[tuple[str, Finding]]) -> str:
+def _format_json(found: Diagnosis) -> str:
     report = {
-        "voters": len(facts.voters),
-        "working_voters": facts.working_voters,
-        "may_fail": max(facts.may_fail, 0),
+        "voters": found.voters,
+        "working_voters": found.working_voters,
+        "may_fail": max(found.may_fail, 0),
         "findings": [
-            {"check": name, "severity": _severity(finding), "text": finding.text, "command": finding.command}
-            for name, finding in findings
+            {"check": each.check, "severity": _severity(each), "text": each.text, "command": each.command}
+            for each in found.findings
         ],
-        "not_checked": facts.unchecked,
+        "not_checked": [each.text for each in found.findings if each.check == NOT_CHECKED],
     }
     return json.dumps(report)

@@ -1,0 +1,60 @@
+"""Examines a cluster, and returns its problems with the commands that mend them.
+
+Rules
+  * Without a finding, each check that is not skipped has run and passed. What could not run is a finding, NOT_CHECKED.
+  * An answer counts only if it has the ids of the examined cluster and of the member that was asked.
+  * A skipped check sends no request of its own.
+  * An advised command names the examined cluster, has no password, and erases no member that has data.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from etcdkit.admin.access import ClientAccess, ClusterAccess
+from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_complete
+from etcdkit.admin.doctor.facts import ClusterFacts, EtcdctlFlags
+from etcdkit.admin.doctor.survey import Survey
+from etcdkit.base.key_text import safe_text
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Diagnosis:
+    voters: int
+    working_voters: int
+    may_fail: int  # how many more voters may fail; negative without a quorum
+    findings: list[Finding]  # the critical ones first
+
+
+def diagnose(client: Client, *, skip: Collection[str] = ()) -> Diagnosis:
+    """Run all checks but those in `skip`. Raise AdminError if the endpoints refuse the user, or are no voters."""
+    given = client.options
+    flags = {"cacert": given.ca, "cert": given.cert, "key": given.key or given.cert}
+    flags |= {
+        "user": given.user.decode(errors="surrogateescape"),
+        "insecure-skip-tls-verify": "true" * given.is_insecure,
+    }
+    return examine(ClientAccess(client), EtcdctlFlags(flags), skip)
+
+
+def examine(access: ClusterAccess, flags: EtcdctlFlags, skip: Collection[str]) -> Diagnosis:
+    if unknown := [name for name in skip if name not in CHECKS]:
+        raise ValueError(f"there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
+    checks = [name for name in CHECKS if name not in skip]
+    facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, checks=checks)
+    asyncio.run(Survey(access, facts).run())
+    found = [replace(finding, check=name) for name in checks for finding in CHECKS[name](facts)]
+    found += [replace(finding, check=NOT_CHECKED) for finding in check_is_complete(facts, found)]
+    # URLs, paths and errors come from the cluster, and must steer neither a terminal nor a shell.
+    findings = [replace(each, text=safe_text(each.text), command=safe_text(each.command)) for each in found]
+    findings.sort(key=lambda finding: not finding.is_critical)
+    return Diagnosis(
+        voters=len(facts.voters), working_voters=facts.working_voters, may_fail=facts.may_fail, findings=findings
+    )

@@ -1,0 +1,106 @@
+"""Findings for facts that a test cannot cause in seconds; real clusters: tests/e2e/test_doctor.py."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdkit.admin.doctor.checks import CHECKS, check_is_complete
+from etcdkit.admin.doctor.facts import ClusterFacts, EtcdctlFlags, MemberFacts
+from etcdkit.pb import rpc_pb2 as rpc
+
+NOW = 10**9
+START = "process_start_time_seconds"
+SYNCS = "etcd_disk_wal_fsync_duration_seconds_bucket"
+CHANGES = "etcd_server_leader_changes_seen_total"
+COMPACTIONS = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"
+LAST_COMPACTION = "etcd_debugging_mvcc_db_compaction_last"
+
+
+def member(number=1, metrics=None, first=None, *, leader=1, term=2):
+    def labelled(values):
+        return {name: value if isinstance(value, dict) else {"": value} for name, value in values.items()}
+
+    status = rpc.StatusResponse(header=rpc.ResponseHeader(revision=50_000), leader=leader, raftTerm=term)
+    metrics = {START: NOW - 10**7, **(metrics or {})}
+    return MemberFacts(
+        member=rpc.Member(ID=number, name=f"m{number}"),
+        endpoint=f"m{number}:2379",
+        status=status,
+        later_status=status,
+        metrics=labelled(metrics),
+        first_metrics=labelled(metrics | (first or {})),
+    )
+
+
+def cluster(*members, flags=None):
+    flags = flags or EtcdctlFlags({})
+    return ClusterFacts(now=NOW, endpoints=["a:1"], flags=flags, checks=list(CHECKS), members=list(members), alarms=[])
+
+
+def syncs(fast, slow):
+    return {SYNCS: {"0.064": fast, "+Inf": fast + slow}}
+
+
+@pytest.mark.parametrize(
+    ("check", "metrics", "first", "is_found"),
+    [
+        ("syncs", syncs(10**7, 6), syncs(10**7, 0), True),  # fast for months, and slow now
+        ("syncs", syncs(1006, 900), syncs(1000, 900), False),  # slow long ago
+        ("syncs", syncs(1006, 900) | {START: NOW - 600}, syncs(1000, 900), True),
+        ("leader-changes", {"etcdkit_leader_changes_last_hour": 4, CHANGES: 5}, {}, True),
+        ("leader-changes", {"etcdkit_leader_changes_last_hour": 0, CHANGES: 10**5}, {}, False),
+        ("leader-changes", {CHANGES: 10**5}, {}, False),
+        ("leader-changes", {CHANGES: 3}, {CHANGES: 2}, True),
+        ("leader-changes", {CHANGES: 5, START: NOW - 600}, {}, True),
+        ("history", {COMPACTIONS: 1, LAST_COMPACTION: NOW}, {}, True),  # once, by hand
+        ("history", {COMPACTIONS: 90, LAST_COMPACTION: NOW - 200}, {}, False),  # as Kubernetes does
+        ("history", {COMPACTIONS: 90, LAST_COMPACTION: NOW - 10**5}, {}, True),
+        ("history", {"etcdkit_auto_compaction_enabled": 1}, {}, False),
+        ("history", {"etcd_debugging_mvcc_compact_revision": 45_000}, {}, False),
+        ("disk", {"etcdkit_disk_free_bytes": 9, "etcdkit_defrag_needed_bytes": 10}, {}, True),
+        ("disk", {"etcdkit_disk_free_bytes": 10, "etcdkit_defrag_needed_bytes": 10}, {}, False),
+        ("disk", {}, {}, False),
+    ],
+)
+def test_what_the_metrics_mean(check, metrics, first, is_found):
+    assert len(list(CHECKS[check](cluster(member(1, metrics, first))))) == is_found
+
+
+def test_a_disk_that_cannot_be_asked_is_not_fine():
+    facts = cluster(member(1, {"etcdkit_disk_free_bytes": 0, "etcdkit_defrag_needed_bytes": 0}))
+    [finding] = check_is_complete(facts, [])
+    assert finding.command.endswith("--skip=disk")
+
+
+@pytest.mark.parametrize("view", [{"leader": 2}, {"term": 3}])
+def test_members_that_disagree_twice_are_no_election(view):
+    facts = cluster(member(1), member(2, **view))
+    [finding] = CHECKS["agreement"](facts)
+    assert finding.is_critical and "different leaders" in finding.text
+
+    facts.members[0].later_status = facts.members[1].status
+    assert not list(CHECKS["agreement"](facts))
+
+
+def test_an_endpoint_with_a_member_list_of_its_own():
+    """As after --force-new-cluster on one of them: the id of the cluster stays."""
+    facts = cluster(member(1))
+    facts.member_lists = {"a:1": [1], "b:1": [1, 2, 3]}
+    [finding] = CHECKS["agreement"](facts)
+    assert finding.is_critical
+
+
+def test_a_cluster_that_commits_nothing_has_no_working_voter():
+    facts = cluster(member(1), member(2), member(3))
+    facts.alarms = None
+    for each in facts.members:
+        each.commit_error = "context deadline exceeded"
+    [finding] = CHECKS["commits"](facts)
+    assert finding.is_critical and facts.working_voters == 0
+
+
+def test_a_flag_is_advised_as_a_variable_if_the_shell_has_that():
+    flags = EtcdctlFlags({"cacert": "/my ca", "user": "root", "key": ""}, {"endpoints": "ETCDCTL_ENDPOINTS"})
+    assert (
+        cluster(member(1), flags=flags).etcdctl() == "ETCDCTL_ENDPOINTS=m1:2379 etcdctl --cacert='/my ca' --user=root"
+    )
