@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.key_text import safe_text
 from etcdkit.server.repair.rescue import Rescued
 
 UNAPPLIED: Final = (
@@ -20,4 +21,4 @@ def report_of(rescued: Rescued) -> str:
         lines.append(UNAPPLIED)
     if not rescued.missing and not rescued.uncertain:
         lines.append("Nothing is missing: the files show no sign of a lost or changed write.")
-    return "\n".join([*lines, ""])
+    return "\n".join([*map(safe_text, lines), ""])

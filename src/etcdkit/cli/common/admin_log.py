@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from etcdkit.admin.access import AdminLog
+from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.zap import console_line, log_line
 
 _FAILED: Final = "failed to receive from snapshot stream; closing"
@@ -34,13 +35,13 @@ class PrintedLog(AdminLog):
         self._print_error = print_error
 
     def info(self, text: str) -> None:
-        print(text, flush=True)
+        print(safe_text(text), flush=True)
 
     def warn(self, text: str) -> None:
-        self._print_error(f"Warning: {text}\n")
+        self._print_error(f"Warning: {safe_text(text)}\n")
 
     def error(self, text: str) -> None:
-        self._print_error(f"Error: {text}\n")
+        self._print_error(f"Error: {safe_text(text)}\n")
 
     def rescued(self, report: str) -> None:
         self._print_error(report)

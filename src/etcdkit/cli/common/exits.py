@@ -36,4 +36,9 @@ class Exit(AdminError):
 
 
 def exit_of(error: AdminError) -> Exit:
-    return error if isinstance(error, Exit) else Exit(_CODES.get(type(error), ERROR), str(error))
+    """The text may have URLs and errors of a cluster, which must not steer the terminal."""
+    if isinstance(error, Exit):
+        return error
+    from etcdkit.base.key_text import safe_text
+
+    return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_text, str(error).split("\n"))))

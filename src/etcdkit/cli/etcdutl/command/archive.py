@@ -20,6 +20,7 @@ from etcdkit.admin.archive.overview import list_folder
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession, print_error
 
@@ -63,7 +64,7 @@ def _describe(name: str, summary: ArchiveSummary) -> str:
             f"compacted at {summary.compact_revision}",
             f"  {summary.keys} keys with {summary.revisions} changes, {summary.leases} leases, {summary.users} users, "
             f"{summary.roles} roles, {summary.members} members",
-            *(f"  note: {note}" for note in summary.notes),
+            *(f"  note: {safe_text(note)}" for note in summary.notes),
         ]
     )
 
@@ -81,7 +82,7 @@ def run_list(session: OfflineSession) -> None:
     is_long = session.flags.boolean("long")
     for key, entry in entries.items():
         facts = f"{entry.mod_revision}\t{entry.version}\t{entry.value_bytes}\t{entry.lease:x}\t" if is_long else ""
-        sys.stdout.buffer.write(facts.encode() + key + b"\n")
+        _write_line(key, facts)
 
 
 def _list_histories(session: OfflineSession, folder: Path) -> None:
@@ -105,7 +106,8 @@ def run_get(session: OfflineSession) -> None:
     if session.flags.boolean("raw"):
         sys.stdout.buffer.write(values[key])
     else:
-        sys.stdout.buffer.write(readable_value(values[key]) + b"\n")
+        for line in readable_value(values[key]).split(b"\n"):
+            _write_line(line)
 
 
 def run_diff(session: OfflineSession) -> None:
@@ -126,15 +128,21 @@ def run_diff(session: OfflineSession) -> None:
     new_values = new.values(set(changed)) if wants_values else {}
     for key in changed:
         sign = b"+ " if key not in before else b"- " if key not in after else b"~ "
-        sys.stdout.buffer.write(sign + key + b"\n")
+        _write_line(sign + key)
         for line in _compare(old_values.get(key, b""), new_values.get(key, b"")):
-            sys.stdout.buffer.write(b"    " + os.fsencode(line) + b"\n")
+            _write_line(b"    " + os.fsencode(line))
 
 
 def _compare(old: bytes, new: bytes) -> Iterator[str]:
     """Yield the lines that differ, without the two file names."""
     before, after = (os.fsdecode(readable_value(value)).split("\n") if value else [] for value in (old, new))
     return islice(unified_diff(before, after, lineterm="", n=1), 2, None)
+
+
+def _write_line(data: bytes, before: str = "") -> None:
+    """Keys and values must not steer a terminal. A pipe gets them as they are."""
+    shown = safe_text(os.fsdecode(data)).encode() if sys.stdout.isatty() else data
+    sys.stdout.buffer.write(before.encode() + shown + b"\n")
 
 
 def _check_format(session: OfflineSession, *allowed: str) -> str:
