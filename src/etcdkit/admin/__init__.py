@@ -15,11 +15,13 @@ if TYPE_CHECKING:
     from etcdkit.admin.archive.verify import verify_archive as verify_archive
     from etcdkit.admin.backup.save import save_archives as save_archives
     from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
+    from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
     from etcdkit.admin.errors import AdminError as AdminError
     from etcdkit.admin.point_in_time import PointInTime as PointInTime
     from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
     from etcdkit.admin.restoration import restore as restore
     from etcdkit.admin.rolling_defrag import defragment as defragment
+    from etcdkit.admin.store_usage import usage as usage
 
 # Loaded at first use: etcdctl imports this package at each start, also where protobuf is the only library.
 _MODULES = {
@@ -29,9 +31,11 @@ _MODULES = {
     "PointInTime": "point_in_time",
     "RestoreSettings": "restoration",
     "defragment": "rolling_defrag",
+    "diagnose": "doctor.diagnosis",
     "list_histories": "archive.lineage",
     "restore": "restoration",
     "save_archives": "backup.save",
+    "usage": "store_usage",
     "verify_archive": "archive.verify",
 }
 

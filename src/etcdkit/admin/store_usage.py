@@ -1,0 +1,37 @@
+"""`etcdctl usage` as a function; `client.usage` does the work."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from etcdkit.admin.access import ClientAccess
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import method
+from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.usage.scan import UsageScan
+from etcdkit.client.usage.tally import UsageReport, UsageTally
+
+if TYPE_CHECKING:
+    from etcdkit.client.sync.client import Client
+
+
+def usage(client: Client, prefix: Text = "", *, depth: int = 1, delimiter: Text = "/", limit: int = 50) -> UsageReport:
+    """Return keys and bytes by prefix, at one revision; the `limit` largest rows. Raise AdminError."""
+    if depth < 1 or limit < 1 or not delimiter:
+        raise ValueError("depth and limit must be at least 1, and the delimiter must not be empty")
+    tally = UsageTally(to_bytes(prefix), depth=depth, delimiter=to_bytes(delimiter), rows_max=limit)
+    try:
+        return tally.report(asyncio.run(_scan(ClientAccess(client), tally)))
+    except EtcdError as error:
+        raise AdminError(str(error)) from error
+
+
+async def _scan(access: ClientAccess, tally: UsageTally) -> int:
+    async with access.make_async_client(access.endpoints, is_quiet=True) as client:
+        scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
+        async for _ in scan.run():
+            pass
+    return scan.revision

@@ -1,0 +1,58 @@
+"""The public functions, with members of both kinds, TLS and authentication. They print nothing and leave no lock."""
+
+from __future__ import annotations
+
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from etcdkit import admin
+from etcdkit.admin.archive.contents import Contents
+from etcdkit.testing import EtcdServer
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import reference_binary
+
+pytestmark = pytest.mark.slow
+
+
+class Saved(admin.AdminLog):
+    def __init__(self):
+        self.event = threading.Event()
+
+    def info(self, text):
+        if text.startswith("Snapshot saved"):
+            self.event.set()
+
+
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
+    executable = "" if is_ours else str(reference_binary("etcd"))
+    folder, log, stop = tmp_path / "archives", Saved(), threading.Event()
+    handler = signal.getsignal(signal.SIGTERM)
+    with EtcdServer(executable=executable, tls=True, root_password="secret") as server, server.client() as client:
+        with ThreadPoolExecutor(1) as pool:
+            settings = admin.BackupSettings(incremental=True, every=3600)
+            saving = pool.submit(admin.save_archives, client, folder, settings, is_stopping=stop.is_set, log=log)
+            try:
+                assert log.event.wait(PATIENCE_SECONDS)
+                with pytest.raises(admin.AdminError, match="another backup"):
+                    admin.save_archives(client, folder)
+                client.put("shop/price", "12")
+            finally:
+                stop.set()
+            assert saving.result()[0].is_full
+        revision = client.put("shop/name", "corner")
+        assert admin.save_archives(client, folder, admin.BackupSettings(incremental=True))[-1].revision == revision
+
+        assert [(row.name, row.keys) for row in admin.usage(client).rows] == [(b"shop/", 2)]
+        assert list(admin.defragment(client)) == [f"https://{server.endpoint}"]
+        found = admin.diagnose(client, skip=["syncs", "certificates"])
+        assert [finding.check for finding in found.findings] == ["quorum"]
+
+    admin.restore(folder, tmp_path / "data", point=admin.PointInTime())
+    assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"shop/name", b"shop/price"]
+    with pytest.raises(admin.AdminError, match="not in the archives"):
+        admin.restore(folder, tmp_path / "other", point=admin.PointInTime(revision=revision + 1))
+    assert capfd.readouterr() == ("", "") and signal.getsignal(signal.SIGTERM) == handler
