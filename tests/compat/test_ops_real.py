@@ -61,6 +61,7 @@ REQUESTS: Final = (
 # Fields of "starting an etcd server" that 3.5.1 has under another name or that came later.
 BANNER_ONLY_REAL: Final = {"go-version", "go-os", "go-arch"}
 BANNER_ONLY_OURS: Final = {
+    "etcdkit-release",
     "python-version",
     "python-os",
     "python-arch",

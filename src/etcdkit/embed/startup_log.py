@@ -11,7 +11,7 @@ import sys
 
 from etcdkit.base.log import Duration, log_info
 from etcdkit.base.passwords import hide_url_password
-from etcdkit.base.version import GIT_SHA
+from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 
@@ -28,6 +28,7 @@ def log_starting(log: logging.Logger, config: Config, *, member_initialized: boo
         "starting an etcd server",
         etcd_version=config.behavior.version,
         git_sha=GIT_SHA,
+        etcdkit_release=RELEASE,
         python_version=sys.version.split()[0],
         python_os=sys.platform,
         python_arch=os.uname().machine,

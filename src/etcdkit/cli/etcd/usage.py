@@ -7,7 +7,7 @@ import sys
 from typing import Final
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5
-from etcdkit.base.version import GIT_SHA
+from etcdkit.base.version import GIT_SHA, RELEASE
 from etcdkit.embed.settings.flag_table import FLAGS, SECTIONS
 
 USAGE: Final = """Usage:
@@ -47,13 +47,14 @@ def _section_text(section: str) -> str:
 
 
 def version_text(behave_as: str = AUTO) -> str:
-    """Return four lines with etcd's keys; tools read the first one. Python's version replaces the one of Go."""
+    """Return four lines with etcd's keys, then the release. That line avoids "Version", which scripts search for."""
     python = f"{sys.implementation.name}{sys.version.split()[0]}"
     return (
         f"etcd Version: {BEHAVIORS.get(behave_as, V3_5).version}\n"
         f"Git SHA: {GIT_SHA}\n"
         f"Go Version: none ({python})\n"
         f"Go OS/Arch: {sys.platform}/{_go_architecture()}\n"
+        f"etcdkit release: {RELEASE}\n"
     )
 
 

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from etcdkit.base.log import close_logger
+from etcdkit.base.version import RELEASE
 from etcdkit.cli.etcd.start import EXIT_REFUSED, EXIT_USAGE, SHADOWED_ADVICE, SHADOWED_TEXT, EarlyExit, prepare
 from etcdkit.embed.v2_guard import is_v2_served
 
@@ -49,7 +50,9 @@ def test_the_printed_version_follows_behave_as(capfd, arguments, variables, vers
     with pytest.raises(EarlyExit):
         prepare(["etcd", "--version", *arguments], variables)
 
-    assert capfd.readouterr().out.startswith(f"etcd Version: {version}\n")
+    printed = capfd.readouterr().out
+    assert printed.startswith(f"etcd Version: {version}\n")
+    assert printed.splitlines()[4:] == [f"etcdkit release: {RELEASE}"]
 
 
 @pytest.mark.parametrize(
