@@ -8,6 +8,9 @@ writes NAME.tar.xz beside this file, with the `etcd`, `etcdctl` and `etcdutl` in
     snapshot.db                  `etcdctl snapshot save`
     full/, incremental/          backup folders, if the release makes them
     copied.etcd                  `etcdutl backup --with-v3`, if the release has it
+    histories/                   a backup folder with two histories, if the release has `--history`
+    3.6.etcd, 3.6.db, 3.7...     a data directory after SIGKILL and a snapshot, if the release has `--behave-as`
+    auto-join/                   two of three founders' data directories, if the release has `--auto-join`
     expected.json                for each of these, the result of `read_state`
 """
 
@@ -22,13 +25,15 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Iterator
+from contextlib import ExitStack, chdir, contextmanager
 from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
+from tests.reference import RunningEtcd, clean_environment, start_reference_etcd, wait_until_healthy
 
 FOLDER = Path(__file__).parent
 PASSWORD = "secret"
@@ -37,6 +42,8 @@ LEASE_SECONDS = 1_000_000
 COMPACTED_AT = 10
 # So that a data directory has a .snap file, and entries after it.
 FLAGS = ("--snapshot-count=25", "--bcrypt-cost=4")
+# A data directory keeps its peer URLs. Unlike a port, a socket in the working directory is free at each later start.
+PEER_URLS = {name: f"unix://{name}:2380" for name in ("m1", "m2", "m3")}
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -145,23 +152,23 @@ def write_more(member: RunningEtcd, name: str, *, raises_alarm: bool = False) ->
             client.call(method.MAINTENANCE_ALARM, request)
 
 
+def save(etcdctl: Path, member: RunningEtcd, target: Path, *flags: str) -> dict[str, object]:
+    """Run `snapshot save`; return the state that a restore must give."""
+    run(etcdctl, f"--endpoints={member.endpoint}", f"--user=root:{PASSWORD}", "snapshot", "save", *flags, target)
+    return read_state(member) | {"v2": []}  # as in etcd, a snapshot has no v2 keys
+
+
 def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
     etcd, etcdctl, etcdutl = (programs / name for name in ("etcd", "etcdctl", "etcdutl"))
     expected = {}
     with start_reference_etcd(logs, binary=etcd, data_dir=out / "killed.etcd", flags=FLAGS) as member:
-
-        def save(name: str, *flags: str) -> None:
-            login = [f"--endpoints={member.endpoint}", f"--user=root:{PASSWORD}"]
-            run(etcdctl, *login, "snapshot", "save", *flags, out / name)
-            expected[name] = read_state(member) | {"v2": []}  # as in etcd, a snapshot has no v2 keys
-
         fill(member, etcdctl)
-        save("snapshot.db")
+        expected["snapshot.db"] = save(etcdctl, member, out / "snapshot.db")
         if "--incremental" in run(etcdctl, "snapshot", "save", "--help"):
             for name in ("one", "two", "three"):
                 write_more(member, name)
-                save("full", "--keep=2")
-                save("incremental", "--incremental")
+                expected["full"] = save(etcdctl, member, out / "full", "--keep=2")
+                expected["incremental"] = save(etcdctl, member, out / "incremental", "--incremental")
         write_more(member, "stopped", raises_alarm=True)
         expected["stopped.etcd"] = read_state(member)
     shutil.copytree(out / "killed.etcd", out / "stopped.etcd")
@@ -174,7 +181,76 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
         write_more(member, "killed", raises_alarm=True)
         expected["killed.etcd"] = read_state(member)
         member.kill()
+    if "--history" in run(etcdutl, "snapshot", "restore", "--help"):
+        expected |= {"histories:1": expected["incremental"], "histories:2": write_second_history(programs, logs, out)}
+    help_text = run(etcd, "--help")
+    for version in ("3.6", "3.7") if "--behave-as" in help_text else ():
+        expected |= write_as(version, programs, logs, out)
+    if "--auto-join" in help_text:
+        expected["auto-join"] = write_auto_join(programs, logs, out / "auto-join")
     return expected
+
+
+def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, object]:
+    """Restore the first snapshot, so that other changes get the revisions that the archives have already."""
+    shutil.copytree(out / "incremental", out / "histories")
+    run(programs / "etcdutl", "snapshot", "restore", out / "snapshot.db", f"--data-dir={logs}/restored.etcd")
+    flags = [*FLAGS, "--enable-v2=true"]  # a restore has no v2 keys, so authentication would forbid the first
+    with start_reference_etcd(logs, binary=programs / "etcd", name="restored", flags=flags) as member:
+        for name in ("four", "five"):
+            write_more(member, name)
+            state = save(programs / "etcdctl", member, out / "histories", "--incremental")
+    return state
+
+
+def write_as(version: str, programs: Path, logs: Path, out: Path) -> dict[str, object]:
+    flags, data_dir = [*FLAGS, f"--behave-as={version}"], out / f"{version}.etcd"
+    with start_reference_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
+        fill(member, programs / "etcdctl")
+        expected = {f"{version}.db": save(programs / "etcdctl", member, out / f"{version}.db")}
+        write_more(member, "killed", raises_alarm=True)
+        expected[data_dir.name] = read_state(member)
+        member.kill()
+    return expected
+
+
+@contextmanager
+def auto_joined(etcd: Path, logs: Path, folder: Path) -> Iterator[list[RunningEtcd]]:
+    """Run three members with `--auto-join` and their data in `folder`. They are healthy when the block begins."""
+    (logs / "password").write_text(PASSWORD)
+    listed = ",".join(f"{name}={url}" for name, url in PEER_URLS.items())
+    joining = [*FLAGS, "--auto-join", "--auto-join-user=root", f"--auto-join-password-file={logs}/password"]
+    with chdir(logs), ExitStack() as stack:
+        members = []
+        for name, url in PEER_URLS.items():
+            member = start_reference_etcd(
+                logs,
+                binary=etcd,
+                name=name,
+                initial_cluster=listed,
+                data_dir=folder / f"{name}.etcd",
+                flags=[*joining, f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}"],
+                wait=False,
+                is_forked=False,  # a forked member has another working directory
+            )
+            members.append(stack.enter_context(member))
+        for member in members:
+            wait_until_healthy(member)
+        yield members
+
+
+def read_cluster_state(member: RunningEtcd) -> dict[str, object]:
+    with connect(member) as client:
+        return read_state(member) | {"cluster": client.maintenance.status().header.cluster_id}
+
+
+def write_auto_join(programs: Path, logs: Path, folder: Path) -> dict[str, object]:
+    with auto_joined(programs / "etcd", logs, folder) as members:
+        fill(members[0], programs / "etcdctl")
+        write_more(members[0], "joined")
+        state = read_cluster_state(members[0])
+    shutil.rmtree(folder / "m3.etcd")  # a lost disk: a later release must join the cluster of this one
+    return state
 
 
 def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:

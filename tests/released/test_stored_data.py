@@ -3,23 +3,31 @@
 from __future__ import annotations
 
 import json
+import subprocess
 import tarfile
 from pathlib import Path
 
 import pytest
 
 from etcdkit.base.errors import PermissionDenied
+from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
 from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
-from tests.released.stored_data import FLAGS, FOLDER, connect, read_state, run
+from tests.released.stored_data import DIRECT, FLAGS, FOLDER, auto_joined, connect, read_cluster_state, read_state, run
 
 pytestmark = pytest.mark.slow
 
 STORED = {
     "etcdpy-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db"),
     "etcdkit-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db", "full", "incremental", "copied.etcd"),
+    "etcdkit-0.2.0": (
+        *("stopped.etcd", "killed.etcd", "snapshot.db", "full", "incremental", "copied.etcd"),
+        *("histories:1", "histories:2", "3.6.etcd", "3.6.db", "3.7.etcd", "3.7.db", "auto-join"),
+    ),
 }
+SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
+JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
 
 @pytest.fixture(scope="module")
@@ -32,19 +40,23 @@ def unpacked(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.parametrize(("release", "name"), [(release, name) for release in STORED for name in STORED[release]])
+@pytest.mark.parametrize(("release", "name"), SINGLE)
 def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str) -> None:
     recorded = json.loads((unpacked / release / "expected.json").read_text())
     assert set(recorded) == set(STORED[release])
-    expected, stored = recorded[name], unpacked / release / name
+    path, _, history = name.partition(":")
+    expected, stored = recorded[name], unpacked / release / path
+    version = name[:3] if name.startswith("3.") else "3.5"
     assert expected["keys"] != expected["old keys"] and expected["auth"] and expected["users"] == ["alice", "root"]
     if name.endswith(".etcd"):
         data_dir = stored
-        assert expected["alarms"] == [NOSPACE] and bool(expected["v2"]) == release.startswith("etcdkit")
+        assert expected["alarms"] == [NOSPACE]
+        assert bool(expected["v2"]) == (release.startswith("etcdkit") and version == "3.5")
     else:
         data_dir = tmp_path / "restored.etcd"
         source = max(stored.glob("*.db")) if name == "full" else stored
         point = [f"--revision={expected['revision']}"] if name == "incremental" else []
+        point += [f"--history={history}"] if history else []
         run(ours_binary("etcdutl"), "snapshot", "restore", source, *point, f"--data-dir={data_dir}")
     flags = [*FLAGS, *(["--force-new-cluster"] if name == "copied.etcd" else [])]
 
@@ -56,4 +68,30 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
             alice.kv.get(b"/leased")
         with connect(member) as root:
             root.maintenance.disarm()
+            assert root.kv.put(b"/new", b"").header.revision == expected["revision"] + 1
+        with DIRECT.open(f"{member.client_url}/version") as response:
+            assert json.load(response)["etcdserver"].startswith(version)
+
+
+@pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])
+def test_two_histories_stay_apart(unpacked: Path, tmp_path: Path, release: str) -> None:
+    revision = json.loads((unpacked / release / "expected.json").read_text())["histories:2"]["revision"]
+    words = ["snapshot", "restore", unpacked / release / "histories", f"--revision={revision}"]
+
+    done = subprocess.run([ours_binary("etcdutl"), *words], cwd=tmp_path, capture_output=True, text=True)
+
+    assert done.returncode != 0 and "--history" in done.stderr
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("release", JOINED)
+def test_founders_keep_their_cluster_and_replace_a_lost_disk(unpacked: Path, tmp_path: Path, release: str) -> None:
+    expected = json.loads((unpacked / release / "expected.json").read_text())["auto-join"]
+    folder = unpacked / release / "auto-join"
+    first, second = (TicketFile(data_dir / "member").load() for data_dir in folder.iterdir())
+    assert len(first.founders) == 3 and set(first.founders) == set(second.founders)
+
+    with auto_joined(ours_binary("etcd"), tmp_path, folder) as members:
+        assert [read_cluster_state(member) for member in members] == [expected] * 3
+        with connect(members[2]) as root:
             assert root.kv.put(b"/new", b"").header.revision == expected["revision"] + 1
