@@ -1,0 +1,47 @@
+# The checks of each change. .ci/run says what they are.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # Only as root on Debian 12 do the targets get etcd 3.4, PostgreSQL and Chromium.
+      image: python:3.11-bookworm
+      # Tests create namespaces, and wait for orphaned processes to disappear.
+      options: --privileged --init
+    env:
+      PYTHON: python3.11
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 22
+      - name: Install the newest Python, for make test-newest
+        run: |
+          pip install uv
+          uv python install --no-bin 3.14
+          dirname "$(uv python find --managed-python 3.14)" >>"$GITHUB_PATH"
+      - name: Let git read the checkout, which another user owns
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Fail without namespaces, instead of skipping their tests
+        run: unshare --user --map-root-user --net --mount true
+      - run: .ci/run

@@ -1,0 +1,32 @@
+# The runs that are too long for each change. The Makefile says what each does.
+name: Weekly
+
+on:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Not `attacks` and `bench`: they measure times, and need a machine of their own.
+        target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:  # as in ci.yml
+      image: python:3.11-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Fail without namespaces, instead of skipping their tests
+        run: unshare --user --map-root-user --net --mount true
+      # FIRST gives the simulator new seeds each week.
+      - run: FIRST=$((GITHUB_RUN_NUMBER * 1000)) make ${{ matrix.target }}
