@@ -49,6 +49,9 @@ def _refresh_server(source: MetricsSource, server: Server) -> None:
     source.is_leader = int(raft.is_leader)
     source.is_learner = int(raft.is_learner)
     source.leader_changes_seen_total = server.leader_changes_seen
+    hour_ago = server.environment.loop.time() - 3600
+    source.leader_changes_last_hour = sum(time > hour_ago for time in server.leader_change_times)
+    source.auto_compaction_enabled = int(server.upkeep.compacts_by_itself)
     source.heartbeat_send_failures_total = server.heartbeat_delay.total
     source.learner_promote_successes = changes.promotions_succeeded
     source.learner_promote_failures = {(reason,): count for reason, count in changes.promotions_failed.items()}

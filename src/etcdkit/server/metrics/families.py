@@ -46,6 +46,8 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_client_requests_limited_total", "counter", "Requests refused because a client was above its limit of `requests` or `bytes`; with `--client-limit-*`.", "client_requests_limited_total", ("limit",)),
     Family("etcdkit_pause_duration_seconds", "histogram", "Pieces of work that all requests had to wait for, of 20 ms and more.", "pause_duration_seconds", ("work",)),
     Family("etcdkit_certificate_expiry_timestamp_seconds", "gauge", "When the first certificate of a file in use expires, in Unix seconds.", "certificate_expiry_timestamp_seconds", ("path",)),
+    Family("etcdkit_auto_compaction_enabled", "gauge", "1 if this member compacts by itself while it leads, else 0.", "auto_compaction_enabled"),
+    Family("etcdkit_leader_changes_last_hour", "gauge", "Changes of leader that this member saw in the last hour; at most 100.", "leader_changes_last_hour"),
     Family("etcdkit_disk_free_bytes", "gauge", "Free space on the disk of the store.", "disk_free_bytes"),
     Family("etcdkit_defrag_needed_bytes", "gauge", "Free space that a defragmentation needs now; 0 if the free space is unknown.", "defrag_needed_bytes"),
     # mvcc

@@ -112,6 +112,8 @@ class MetricsSource:
     slow_read_indexes_total: int = 0
     read_indexes_failed_total: int = 0
     quota_backend_bytes: int = 0
+    auto_compaction_enabled: int = 0
+    leader_changes_last_hour: int = 0
     disk_free_bytes: int = 0
     defrag_needed_bytes: int = 0
     snapshot_apply_in_progress_total: int = 0
