@@ -54,7 +54,9 @@ class ClientAccess:
     def make_ssl_context(self) -> ssl.SSLContext | None:
         """Return new settings, for HTTP/1.1: gRPC connections change theirs."""
         given = self._options
-        return given.ssl_context and make_ssl_context(given.ca, given.cert, given.key, is_insecure=given.is_insecure)
+        return given.ssl_context and make_ssl_context(
+            given.ca, given.cert, given.key, is_insecure=given.is_insecure, key_password=given.key_password
+        )
 
 
 def access_of(client: Client | ClusterAccess) -> ClusterAccess:

@@ -41,6 +41,7 @@ class Options:
     ca: str
     cert: str
     key: str
+    key_password: Text | None = field(repr=False)
     is_insecure: bool
     space: Space
     timeout: float | None
@@ -105,6 +106,7 @@ def make_options(
         ca=ca,
         cert=cert,
         key=key,
+        key_password=key_password,
         is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
