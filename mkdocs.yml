@@ -66,6 +66,7 @@ nav:
       - clients.md
       - testing.md
       - embedding.md
+      - admin.md
       - v2-api.md
       - Examples: repository/examples/README.md
   - Operate:
