@@ -20,8 +20,9 @@ if TYPE_CHECKING:
 class AsyncSlot(AsyncPlace):
     """What one holder of a semaphore has, with `lost` and `is_held` as a lock has them."""
 
-    def __init__(self, client: AsyncClient, name: bytes, limit: int, ttl: int) -> None:
+    def __init__(self, client: AsyncClient, name: bytes, limit: int, ttl: int, timeout: float | None) -> None:
         super().__init__(client, name, ttl, limit, b"semaphore of %d" % limit)  # the dashboard reads this value
+        self._wait_seconds = timeout
         self._caller = current_caller()
         self._pid = os.getpid()
         self._frame: object = None  # of the function whose `with` has taken it
@@ -108,8 +109,8 @@ class AsyncSemaphore:
         return max(own, key=lambda slot: slot.revision)
 
     async def _take(self, slots: list[AsyncSlot], seconds: float | None) -> AsyncSlot:
-        slot = AsyncSlot(self._client, self._name, self._limit, self._ttl)
-        await slot._begin(seconds)
+        slot = AsyncSlot(self._client, self._name, self._limit, self._ttl, seconds)
+        await slot._begin(slot._wait_seconds)
         with self._guard:
             slots.append(slot)
         return slot

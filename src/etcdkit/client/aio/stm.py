@@ -59,7 +59,7 @@ class AsyncAttempts:
 class AsyncStm:
     """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
 
-    def __init__(self, client: AsyncClient, attempts: AsyncAttempts, when: Condition | None) -> None:
+    def __init__(self, client: AsyncClient, attempts: AsyncAttempts, when: Condition | None = None) -> None:
         self._client = client
         self._attempts = attempts
         self._fence = () if when is None else (when,)

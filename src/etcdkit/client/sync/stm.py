@@ -60,7 +60,7 @@ class Attempts:
 class Stm:
     """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
 
-    def __init__(self, client: Client, attempts: Attempts, when: Condition | None) -> None:
+    def __init__(self, client: Client, attempts: Attempts, when: Condition | None = None) -> None:
         self._client = client
         self._attempts = attempts
         self._fence = () if when is None else (when,)
