@@ -204,8 +204,8 @@ __all__ = [name for name, module in _PLACES.items() if not module.startswith("em
 
 
 def __getattr__(name: str) -> object:
-    if name == "__version__":  # of this package; that of etcd, which members report, is in `base.version`
-        return import_module("importlib.metadata").version(__name__)
+    if name == "__version__":  # of this package, not the one of etcd that members report
+        return import_module(f"{__name__}.base.version").RELEASE
     if name not in _PLACES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     if name == "Etcd" and (advice := import_module(f"{__name__}.cli.programs").advice_before("etcdkit.Etcd")):

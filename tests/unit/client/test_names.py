@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import tomllib
+
+from setuptools.config.pyprojecttoml import read_configuration
 
 import etcdkit
 from etcdkit.base.errors import EtcdError
@@ -30,4 +31,5 @@ def test_the_package_alone_loads_nothing() -> None:
 
 
 def test_the_version_is_that_of_the_package() -> None:
-    assert etcdkit.__version__ == tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["version"]
+    """As a build finds it. The metadata of a checkout is that of its last installation."""
+    assert etcdkit.__version__ == read_configuration(REPOSITORY / "pyproject.toml")["project"]["version"]
