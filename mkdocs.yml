@@ -100,3 +100,4 @@ nav:
       - simulator.md
       - dependencies.md
       - Contributing: repository/CONTRIBUTING.md
+      - Security policy: repository/SECURITY.md
