@@ -88,7 +88,8 @@ class Run:
         }
         try:
             self.start_member()
-            for action in [self.write, self.save, *self.chance.choices(list(actions), list(actions.values()), k=steps)]:
+            first = [self.write, self.grant_again, self.save, self.grant_again, self.save]
+            for action in [*first, *self.chance.choices(list(actions), list(actions.values()), k=steps)]:
                 self.story.append(f"{action.__name__} in life {len(self.lives)} at revision {self.life.revision}")
                 action()
                 self.check_retention()
@@ -143,8 +144,11 @@ class Run:
         for _ in range(count or self.chance.randint(1, 4)):
             self.write_one()
 
-    def write_one(self):
-        kind, (first, second) = self.chance.random(), self.chance.sample(KEYS, 2)
+    def grant_again(self):
+        self.write_one(kind=0.9, leases=LEASE_IDS[:1])
+
+    def write_one(self, kind=None, leases=LEASE_IDS):
+        kind, (first, second) = kind or self.chance.random(), self.chance.sample(KEYS, 2)
         self.values += 1
         value, asked_ms = b"%d" % self.values, now_ms()
         if kind < 0.35:
@@ -158,7 +162,7 @@ class Run:
             answer = self.client.kv.txn(success=[put_request(first, value), delete_request(second)])
             self.life.write(asked_ms, [(first, value, 0)], [second])
         else:
-            lease = self.chance.choice(LEASE_IDS)
+            lease = self.chance.choice(leases)
             if lease in self.life.granted and kind > 0.8:
                 self.revoke(lease)
             if kind > 0.95:
