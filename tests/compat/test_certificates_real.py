@@ -32,7 +32,14 @@ from tests.reference import clean_environment, free_port
 
 GO = "3.6.17"
 STATUS = b"/etcdserverpb.Maintenance/Status"
-USUAL = [*list(RECIPES)[:6], "short wildcard", "common name alone", "revoked number of a trusted CA", "old CA first"]
+USUAL = [
+    *list(RECIPES)[:6],
+    "short wildcard",
+    "common name alone",
+    "revoked number of a trusted CA",
+    "old CA first",
+    "small key of the CA",
+]
 REJECTED = "rejected connection on"
 
 
@@ -147,6 +154,10 @@ def test_the_verdicts_are_equal(name, tmp_path, monkeypatch):
         is_limited = whose == "ours" and bool(recipe.limit)
         serve("node")
         with closing(Member(tmp_path, whose, recipe.host, "plain" if is_limited else "node")) as member:
+            if is_limited and recipe.ca_key == "rsa1024":
+                member.wait(lambda: member.process.poll() == 1)
+                assert member.count("no client could connect with served.pem")
+                continue
             member.wait(lambda: member.count("serving client traffic"))
             member.check_go_client("plain", recipe.as_server)
             assert set(member.ask_our_clients("plain").values()) == {recipe.as_server and not recipe.limit}

@@ -56,14 +56,13 @@ class MemberTls:
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
         if not peers.is_empty and _has_tls(config.listen_peer_urls) and (fault := self.peers.find_own_fault()):
-            text = f"peers would refuse {peers.cert_file}, which Go accepts and OpenSSL does not: {fault}; {CURE}"
-            # A member that has run with it, perhaps alone, must start again. All others stop before a file is changed.
-            if not (config.member_path / "store").exists():
-                raise StartError(text)
-            log_warn(log, text)
+            _refuse_certificate(config, log, f"peers would refuse {peers.cert_file}", fault)
         if _has_tls(config.listen_client_urls):
             _check(self._clients)
             _check_http2(clients)
+            # Go's clients accept the other faults. With this one, OpenSSL does not even show the certificate.
+            if not clients.is_empty and "too weak" in (fault := self._clients.find_own_fault()):
+                _refuse_certificate(config, log, f"no client could connect with {clients.cert_file}", fault)
         if _has_tls((*config.listen_client_http_urls, *config.listen_metrics_urls)):
             _check(self._http1)
 
@@ -220,6 +219,14 @@ def _check(credentials: Credentials) -> None:
         credentials.check()
     except TlsFilesError as error:
         raise StartError(str(error)) from None
+
+
+def _refuse_certificate(config: Config, log: logging.Logger, effect: str, fault: str) -> None:
+    """Raise StartError, before a file is changed. A member that has run with it, perhaps alone, must start again."""
+    text = f"{effect}, which Go accepts and OpenSSL does not: {fault}; {CURE}"
+    if not (config.member_path / "store").exists():
+        raise StartError(text)
+    log_warn(log, text)
 
 
 def _check_http2(settings: TlsSettings) -> None:
