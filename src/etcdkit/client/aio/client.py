@@ -88,7 +88,7 @@ class AsyncClient:
         self.options = options
         self.space = options.space
         self._connections = AsyncConnections(options)
-        self._login = self._connections.login = AsyncSharedLogin(self._connections)
+        self._login = self._connections.login = AsyncSharedLogin(self._connections, timeout)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self._closings = 0  # by this a wait notices `close` between two requests
         self.cluster = AsyncCluster(self)

@@ -17,7 +17,7 @@ from etcdkit.client.rpc.errors import with_reason
 if TYPE_CHECKING:
     from etcdkit.client.rpc.aio import AsyncRpcClient
 
-# Long enough for a member at which hundreds of clients log in at once.
+# The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0
 # How soon a waiting caller notices the end of its time, or of its client.
 LOOK_SECONDS: Final = 0.05
@@ -33,9 +33,10 @@ class _Attempt:
 class AsyncSharedLogin(AsyncLogin):
     """The token of a client."""
 
-    def __init__(self, connections: AsyncConnections) -> None:
+    def __init__(self, connections: AsyncConnections, timeout: float | None) -> None:
         super().__init__(None)
         self._connections = connections
+        self._seconds = None if timeout is None else max(timeout, LOGIN_SECONDS)
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     async def renew(self, client: AsyncRpcClient, deadline: float | None) -> None:
@@ -63,7 +64,7 @@ class AsyncSharedLogin(AsyncLogin):
     async def _log_in(self, home: object, attempt: _Attempt, stopping: AsyncFlag) -> None:
         try:
             if self.token is None:
-                await self._connections.current().authenticate(LOGIN_SECONDS)
+                await self._connections.current().authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error
         finally:

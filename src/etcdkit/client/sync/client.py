@@ -89,7 +89,7 @@ class Client:
         self.options = options
         self.space = options.space
         self._connections = Connections(options)
-        self._login = self._connections.login = SharedLogin(self._connections)
+        self._login = self._connections.login = SharedLogin(self._connections, timeout)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self._closings = 0  # by this a wait notices `close` between two requests
         self.cluster = Cluster(self)

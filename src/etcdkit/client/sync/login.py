@@ -18,7 +18,7 @@ from etcdkit.client.sync.runtime import Background, Connections, Flag, current_h
 if TYPE_CHECKING:
     from etcdkit.client.rpc.client import RpcClient
 
-# Long enough for a member at which hundreds of clients log in at once.
+# The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0
 # How soon a waiting caller notices the end of its time, or of its client.
 LOOK_SECONDS: Final = 0.05
@@ -34,9 +34,10 @@ class _Attempt:
 class SharedLogin(Login):
     """The token of a client."""
 
-    def __init__(self, connections: Connections) -> None:
+    def __init__(self, connections: Connections, timeout: float | None) -> None:
         super().__init__(None)
         self._connections = connections
+        self._seconds = None if timeout is None else max(timeout, LOGIN_SECONDS)
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     def renew(self, client: RpcClient, deadline: float | None) -> None:
@@ -64,7 +65,7 @@ class SharedLogin(Login):
     def _log_in(self, home: object, attempt: _Attempt, stopping: Flag) -> None:
         try:
             if self.token is None:
-                self._connections.current().authenticate(LOGIN_SECONDS)
+                self._connections.current().authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error
         finally:
