@@ -179,12 +179,12 @@ def divided(seed: int) -> Settings:
 
 def divided_five(seed: int) -> Settings:
     """An old leader may keep one follower, while the three others elect a new one."""
-    return replace(divided(seed), members=5, trouble_seconds=2.0, loss=0.0)
+    return replace(divided(seed), members=5, loss=0.0, has_quick_elections=True, has_lease_keepers=False)
 
 
 def divided_growing(seed: int) -> Settings:
     """An old leader may keep a learner."""
-    return replace(divided_five(seed), members=3, troubles=(PARTITION, MEMBERS), trouble_seconds=1.0)
+    return replace(divided_five(seed), members=3, troubles=(PARTITION, MEMBERS), strict_reconfig_check=False)
 
 
 @dataclass(frozen=True, slots=True)

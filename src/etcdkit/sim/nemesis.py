@@ -162,6 +162,8 @@ class Nemesis:
         leader = cluster.leader()
         if leader is not None and rng.random() < 0.5:
             one_side = {leader.member_id}
+            if len(members) > 3 and rng.random() < 0.5:  # the old leader keeps a member, which goes on asking it
+                one_side.add(rng.choice(leader.server.raft.conf_state.learners or members))
         else:
             one_side = set(rng.sample(members, rng.randrange(1, len(members))))
         pairs = [(a, b) for a in members for b in members if (a in one_side) != (b in one_side)]
@@ -173,8 +175,8 @@ class Nemesis:
         self._partition += 1
         cluster.trace.add(0, "cut", " ".join([f"{a}>{b}" for a, b in sorted(pairs)]))
         cluster.schedule.call_later(self._later(2.5), self._join, self._partition)
-        if leader is not None and one_side == {leader.member_id} and cluster.settings.has_quick_elections:
-            others = [process for process in cluster.running() if process is not leader]
+        if leader is not None and leader.member_id in one_side and cluster.settings.has_quick_elections:
+            others = [process for process in cluster.running() if process.member_id not in one_side]
             if others:
                 self._start_election(max(others, key=lambda process: process.server.raft.last_index))
 
