@@ -5,8 +5,7 @@ A member serves exactly these methods, so none can be without a permission. Thei
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
     from google.protobuf.descriptor import MethodDescriptor
@@ -39,8 +38,8 @@ BIDI_STREAM: Final = 3
 _PACKAGES: Final = {"Lock": "v3lockpb", "Election": "v3electionpb", "Health": "grpc.health.v1", "Traffic": "etcdkit"}
 
 
-@dataclass(frozen=True, slots=True)
-class RpcSpec:
+# Not a dataclass: etcdctl must start fast, and that module is slow to import.
+class RpcSpec(NamedTuple):
     """One method."""
 
     name: str
