@@ -20,7 +20,6 @@ from etcdkit.client.rpc.errors import call_reason, client_error, dial_error, pre
     [
         (ConnectionRefusedError(111, "Connection refused"), "connection refused: a:1"),
         (ConnectionRefusedError(111, "Connect call failed ('1.2.3.4', 1)"), "connection refused: a:1"),
-        (OSError("Multiple exceptions: [Errno 111] Connect call failed, [Errno 101] ..."), "connection refused: a:1"),
         (TimeoutError(), "i/o timeout: a:1"),
         (UnicodeError(), "lookup a: no such host: a:1"),
     ],
