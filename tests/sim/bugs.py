@@ -40,9 +40,11 @@ from tests.sim.planting import (
     divided_growing,
     dueling,
     hanging,
+    overtaken,
     reading,
+    rushing,
     stopping,
-    torn,
+    torn_slow,
     torn_wide,
 )
 from tests.sim.server_bugs import SERVER_BUGS
@@ -231,10 +233,10 @@ BUGS: dict[str, Bug] = {
     "a write counts as durable before it is synced": Bug(Faults(skips_sync=True)),
     "a promise leaves before what it promises is on disk": Bug(patch=Patch(RaftNode, "take_effects", promise_at_once)),
     "a candidate asks for votes before its term is on disk": Bug(
-        patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=None, first=2796
+        patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
     ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=609),
+    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn_slow),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
@@ -257,9 +259,7 @@ BUGS: dict[str, Bug] = {
     "a follower appends without the consistency check": Bug(
         patch=Patch(RaftLog, "maybe_append", append_unchecked), world=churning
     ),
-    "a read is answered without confirmation": Bug(
-        patch=Patch(reads, "_confirm", confirm_at_once), world=divided, first=20
-    ),
+    "a read is answered without confirmation": Bug(patch=Patch(reads, "_confirm", confirm_at_once), world=overtaken),
     "a learner that asks confirms its read": Bug(
         patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners), world=divided_growing
     ),
@@ -268,7 +268,7 @@ BUGS: dict[str, Bug] = {
         world=divided_five,
     ),
     "a follower ignores the term of an old leader": Bug(
-        patch=Patch(step, "_settle_term", ignore_older_term), world=divided
+        patch=Patch(step, "_settle_term", ignore_older_term), world=overtaken
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(

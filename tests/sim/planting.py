@@ -94,6 +94,11 @@ def torn(seed: int) -> Settings:
     )
 
 
+def torn_slow(seed: int) -> Settings:
+    """As `torn`, and a sync takes so long that the power often goes first."""
+    return replace(torn(seed), sync_seconds=0.2, trouble_seconds=0.5, is_disk_busy=True)
+
+
 def torn_wide(seed: int) -> Settings:
     """As `torn`, and each write has several sectors, of which any may be lost."""
     return replace(torn(seed), value_bytes=1500, read_share=0.3, entries_per_message_bytes=1 << 20)
@@ -177,14 +182,81 @@ def divided(seed: int) -> Settings:
     )
 
 
+def quiet(seed: int) -> Settings:
+    """Only keys, few writes, and a network that loses nothing."""
+    return replace(
+        usual(seed),
+        members=3,
+        chaos_seconds=8.0,
+        watchers=1,
+        keys=2,
+        read_share=0.9,
+        loss=0.0,
+        reordering=0.0,
+        delay_seconds=0.005,
+        sync_seconds=0.005,
+        check_quorum=False,
+        pre_vote=False,
+        v2_share=0.0,
+        lease_share=0.0,
+        alarm_share=0.0,
+        auth_share=0.0,
+        compaction_share=0.0,
+    )
+
+
+def overtaken(seed: int) -> Settings:
+    """A new leader is elected at once. The old one's clients mostly read: a write would keep them waiting."""
+    return replace(
+        quiet(seed),
+        troubles=(PARTITION,),
+        trouble_seconds=0.7,
+        clients=10,
+        think_seconds=0.05,
+        has_quick_elections=True,
+    )
+
+
 def divided_five(seed: int) -> Settings:
     """An old leader may keep one follower, while the three others elect a new one."""
-    return replace(divided(seed), members=5, loss=0.0, has_quick_elections=True, has_lease_keepers=False)
+    return replace(overtaken(seed), members=5)
+
+
+def rushing(seed: int) -> Settings:
+    """Members campaign while their disks hang, and lose their power."""
+    return replace(
+        quiet(seed),
+        troubles=(HANGING_DISK, CAMPAIGN, CAMPAIGN, CRASH),
+        trouble_seconds=0.3,
+        chaos_seconds=16.0,
+        clients=1,
+        think_seconds=1.0,
+        is_disk_busy=True,
+    )
+
+
+def replaying(seed: int) -> Settings:
+    """All members restart, and one leads during its long replay, while another is far behind."""
+    return replace(
+        quiet(seed),
+        troubles=(CRASH,),
+        trouble_seconds=3.0,
+        chaos_seconds=16.0,
+        clients=4,
+        think_seconds=0.05,
+        read_share=0.2,
+        replay_seconds=8.0,
+        snapshot_count=10_000,
+        catchup_entries=1,
+        v2_share=0.3,
+        lease_share=0.3,
+        has_lease_keepers=True,
+    )
 
 
 def divided_growing(seed: int) -> Settings:
     """An old leader may keep a learner."""
-    return replace(divided_five(seed), members=3, troubles=(PARTITION, MEMBERS), strict_reconfig_check=False)
+    return replace(overtaken(seed), troubles=(PARTITION, MEMBERS), strict_reconfig_check=False)
 
 
 @dataclass(frozen=True, slots=True)

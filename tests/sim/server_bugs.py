@@ -29,7 +29,7 @@ from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.bolt.import_bolt import build_version
-from tests.sim.planting import Bug, Patch, usual
+from tests.sim.planting import Bug, Patch, replaying, usual
 
 
 def leasing(seed: int) -> Settings:
@@ -304,7 +304,7 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 SERVER_BUGS: dict[str, Bug] = {
     "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=leasing, first=328
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=taking_over
     ),
     "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
     "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
@@ -315,10 +315,10 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
     ),
     "leases expire while the leader replays its log": Bug(
-        patch=Patch(Leases, "on_leader_change", expire_from_election), world=None, first=153
+        patch=Patch(Leases, "on_leader_change", expire_from_election), world=replaying
     ),
     "a snapshot is exported during the replay": Bug(
-        patch=Patch(SnapshotSender, "send", export_during_replay), world=None, first=1818
+        patch=Patch(SnapshotSender, "send", export_during_replay), world=replaying
     ),
     "a snapshot has the index of the end of its export": Bug(
         patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping
