@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from pathlib import Path
 from typing import Final
 
@@ -109,8 +110,14 @@ def _pad(text: str, width: int, at: int) -> str:
 
 
 def markdown(cells: list[list[str]]) -> str:
+    """Return the table for the manual, which leaves out the project's own targets."""
     rule = ["---" if at in LEFT_COLUMNS else "---:" for at in range(len(cells[0]))]
-    return "\n".join("| " + " | ".join(line) + " |" for line in [cells[0], rule, *cells[1:]])
+    at = HEADINGS.index("target")
+    lines = [
+        [*line[:at], re.sub(r"^(ok|MISSED)(, )?", "", line[at + 1]), *line[at + 2 :]]
+        for line in [cells[0], rule, *cells[1:]]
+    ]
+    return "\n".join("| " + " | ".join(line) + " |" for line in lines)
 
 
 def notes(run: Run) -> list[str]:
@@ -170,8 +177,8 @@ def document(run: Run, about: list[str], group: str = "") -> str:
     begin, end = marks(group)
     parts = [
         begin,
-        f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.",
-        "\n".join(f"- {line}" for line in about),
+        f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.\n"
+        + ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2)),
         markdown(table(run)),
         "\n".join(f"- {line}" for line in notes(run)),
         "![etcdkit relative to etcd](benchmarks/headline.svg)" if group == "real" else "",

@@ -100,7 +100,7 @@ def test_only_the_written_part_of_the_document_changes(tmp_path: Path) -> None:
     text = path.read_text()
     assert text.startswith("before\n") and text.endswith("\nafter\n")
     assert "old" not in text
-    assert "| put | 200 | 100 | req/s | 2.00 | >= 1.5 | ok | 10.0 | 20.0 | - |" in text
+    assert "| put | 200 | 100 | req/s | 2.00 |  | 10.0 | 20.0 | - |" in text
 
 
 def test_a_document_without_marks_is_left_alone(tmp_path: Path) -> None:
