@@ -12,9 +12,10 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from etcdkit.embed.settings import flag_table as table
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
-from etcdkit.embed.settings.flag_table import FLAGS, SECTIONS, UNLISTED, ServerFlag
+from etcdkit.embed.settings.flag_table import FLAGS, ServerFlag
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "flags.md"
 
@@ -22,11 +23,11 @@ INTRODUCTION: Final = """# Flags of `etcd`
 
 Made by `tools/generate_flags_doc.py` from `src/etcdkit/embed/settings/flag_table.py`; edit there.
 
-Every flag of etcd 3.5, 3.6 and 3.7 is known. What becomes of a value other than the default:
+Every flag of etcd 3.5, 3.6 and 3.7 is known. The column "support" says what a value other than the default does:
 
 - **works**: it takes effect;
 - **harmless**: it is taken and changes nothing, because what it tunes does not exist here;
-- **refused**: the start fails, for the reason given. Nothing is taken and then silently not done.
+- **refused**: the start fails, for the reason given.
 
 A flag is written `-name` or `--name`, with its value behind `=` or as the next argument; booleans take theirs behind
 `=` only. Each flag has a variable, `ETCD_` and the name in upper case with `_` for `-` (`ETCD_DATA_DIR`); to give both
@@ -61,15 +62,33 @@ flag is refused.
 """
 
 
+# The sections of `etcd --help` that share a table.
+TABLES: Final[dict[str, tuple[str, ...]]] = {
+    "Member": (table.UNLISTED, table.MEMBER, table.UNSAFE),
+    "Clustering": (table.CLUSTERING,),
+    "Security": (table.SECURITY, table.AUTH),
+    "Monitoring and logging": (table.MONITORING, table.LOGGING),
+    "v2 proxy": (table.PROXY,),
+    "Experimental flags, and those of 3.6": (table.EXPERIMENTAL, table.NEWER, table.TRACING),
+    table.OURS: (table.OURS,),
+}
+NAMES: Final = {flag.name for flag in FLAGS}
+
+
 def page_text() -> str:
+    assert {section for sections in TABLES.values() for section in sections} == {*table.SECTIONS, table.UNLISTED}
     parts = [INTRODUCTION]
-    for section in (*SECTIONS, UNLISTED):
-        rows = [_row(flag) for flag in FLAGS if flag.section == section and flag.kind != "ignored"]
-        title = section or "The command itself"
+    for title, sections in TABLES.items():
+        flags = [flag for section in sections for flag in FLAGS if flag.section == section and flag.kind != "ignored"]
+        rows = [_row(flag) for flag in flags if not _is_old_name(flag)]
         parts.append(f"\n## {title}\n\n| flag | default | support | |\n| --- | --- | --- | --- |\n" + "".join(rows))
     ignored = ", ".join(f"`--{flag.name}`" for flag in FLAGS if flag.kind == "ignored")
     parts.append(f"\nAs in etcd, these flags of etcd 0.4 are accepted and ignored: {ignored}.\n")
     return "".join([*parts, GATES_INTRODUCTION, *map(_gate_row, GATES)])
+
+
+def _is_old_name(flag: ServerFlag) -> bool:
+    return flag.name.startswith("experimental-") and flag.name.removeprefix("experimental-") in NAMES
 
 
 def _gate_row(name: str) -> str:
@@ -81,7 +100,8 @@ def _gate_row(name: str) -> str:
 def _row(flag: ServerFlag) -> str:
     default = f"`{flag.shown_default}`" if flag.shown_default else ""
     note = f" *{flag.note}*" if flag.note else ""
-    return f"| `--{flag.name}` | {default} | {flag.support} | {flag.help}{note} |\n".replace("'|'", "'\\|'")
+    old_name = f", `--experimental-{flag.name}`" if f"experimental-{flag.name}" in NAMES else ""
+    return f"| `--{flag.name}`{old_name} | {default} | {flag.support} | {flag.help}{note} |\n".replace("'|'", "'\\|'")
 
 
 def main() -> None:
