@@ -63,7 +63,6 @@ nav:
       - benchmarks.md
   - Program:
       - python.md
-      - clients.md
       - testing.md
       - embedding.md
       - admin.md
@@ -89,7 +88,6 @@ nav:
   - Reference:
       - flags.md
       - metrics.md
-      - commands.md
       - cli.md
       - data-directory.md
       - Python: reference/python.md

@@ -20,7 +20,6 @@ ELSEWHERE: Final = {
     "console docs/compatibility.md": "e2e/test_operate_pages.py",
     "console docs/monitoring.md": "e2e/test_operate_pages.py",
     "console docs/secure-cluster.md": "e2e/test_operate_pages.py",
-    "console docs/tls.md": "e2e/test_operate_pages.py",
     "console docs/troubleshooting.md": "e2e/test_operate_pages.py",
     "python docs/python.md": "compat/test_python_client.py",
     "python docs/testing.md": "e2e/test_testing.py",
@@ -30,14 +29,10 @@ ELSEWHERE: Final = {
 NOT_RUN: Final = {
     "make run ": "compiles for minutes, as `make dev` does before all tests",
     "ETCDKIT_PURE=1 pip install . ": "compiles for minutes, as `make dev` does before all tests",
-    "pip install 'etcdkit[server] @ git+": "the same, and its address is an example",
-    'pip install "$(ls dist/': "needs the wheels of `make wheels`, which take minutes; `make wheel-test` installs them",
-    "python3 -m venv /opt/etcdkit": "needs such a wheel, too",
+    "python3 -m venv /opt/etcdkit": "needs a wheel, which takes minutes; `make wheel-test` installs one",
     "podman build ": "needs a container engine; tests/clients/test_container.py carries out the steps of the image",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
-    "systemctl daemon-reload": "needs systemd; tests/clients/test_service.py starts what the unit starts",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
-    "$ etcdctl check perf": "loads a cluster for a minute; tests/compat/test_check_real.py interrupts it",
 }
 
 

@@ -14,7 +14,7 @@ from tests.e2e.test_readme import ALONE
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment, reference_binary
 
-PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "tls", "troubleshooting")
+PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "troubleshooting")
 
 
 @pytest.mark.slow

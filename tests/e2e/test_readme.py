@@ -49,13 +49,27 @@ def _blur(output: str) -> str:
 
 # A network of its own, so that the pages' ports are free, and processes that end with their first.
 ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "-c")
+# The steps of docs/recovery.md for the members of docs/cluster.md, which have --auto-join.
+RESTORE = r"""$ etcdctl --endpoints 127.0.0.1:22379 snapshot save backup.db 2>/dev/null
+Snapshot saved at backup.db
+$ kill -9 $(jobs -p); rm -rf m*.etcd
+$ CLUSTER=m1=http://127.0.0.1:12380,m2=http://127.0.0.1:22380,m3=http://127.0.0.1:32380
+$ for n in 1 2 3; do etcdutl snapshot restore backup.db --name m$n --data-dir m$n.etcd \
+  --initial-cluster $CLUSTER --initial-advertise-peer-urls http://127.0.0.1:${n}2380 \
+  --initial-cluster-token restored --bump-revision 1000000000 --mark-compacted 2>/dev/null; done
+$ member 1; member 2; member 3
+$ ALL=127.0.0.1:12379,127.0.0.1:22379,127.0.0.1:32379
+$ until etcdctl --endpoints $ALL endpoint health >/dev/null 2>&1; do sleep 0.2; done
+$ etcdctl --endpoints $ALL get greeting --print-value-only
+hello, you two
+"""
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
 def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    dialogue = [turn for block in _blocks("docs/cluster.md") for turn in read_dialogue(block)]
+    dialogue = [turn for block in (*_blocks("docs/cluster.md"), RESTORE) for turn in read_dialogue(block)]
     assert dialogue
     programs = tmp_path / "bin"
     programs.mkdir()

@@ -1,7 +1,8 @@
-"""docs/commands.md is current, and every command is compared with the real one, or a list here tells why not."""
+"""docs/cli.md names every command, and each is compared with the real one, or a list here tells why not."""
 
 from __future__ import annotations
 
+import re
 import shlex
 
 import pytest
@@ -17,9 +18,8 @@ from tests.compat import (
     test_etcdctl_real,
     test_etcdutl_real,
 )
-from tests.generators import load_generator
+from tests.reference import REPOSITORY
 
-GENERATOR = load_generator("generate_commands_doc")
 CTL_TESTS = (test_etcdctl_real, test_etcdctl_auth_real, test_etcdctl_cluster_real, test_etcdctl_lock_real)
 
 # Commands without a table of lines.
@@ -52,14 +52,23 @@ ELSEWHERE = {
 }
 
 
-def test_the_page_is_current() -> None:
-    assert GENERATOR.PAGE.read_text() == GENERATOR.page_text()
+def walk(command, path=""):
+    """Yield the full names of all commands that do something."""
+    for child in command.children:
+        if child.module:
+            yield f"{path}{child.name}"
+        yield from walk(child, f"{path}{child.name} ")
+
+
+def test_the_page_names_every_command() -> None:
+    named = set(re.findall(r"`([\w-]+)", (REPOSITORY / "docs/cli.md").read_text()))
+    assert {command.name for table in (ctl, utl) for command in table.ROOT.children} <= named
 
 
 @pytest.mark.parametrize(("table", "tests"), [(ctl, CTL_TESTS), (utl, [test_etcdutl_real])], ids=["etcdctl", "etcdutl"])
 def test_every_command_is_compared_or_explained(table, tests) -> None:
     compared = {command_of(table, line) for module in tests for line in find_lines(module)}
-    missing = {f"{table.ROOT.name} {name}" for name, _ in GENERATOR.walk(table.ROOT) if name not in compared}
+    missing = {f"{table.ROOT.name} {name}" for name in walk(table.ROOT) if name not in compared}
     assert missing <= set(ELSEWHERE)
 
 
