@@ -171,6 +171,9 @@ class Nemesis:
             pairs = [(a, b) for a, b in pairs if a in one_side]
         elif rng.random() < 0.2:  # only half of the directions are cut
             pairs = rng.sample(pairs, (len(pairs) + 1) // 2)
+        elif rng.random() < 0.3:  # one member still hears both sides
+            bridge = rng.choice(members)
+            pairs = [pair for pair in pairs if bridge not in pair]
         cluster.network.cut = set(pairs)
         self._partition += 1
         cluster.trace.add(0, "cut", " ".join([f"{a}>{b}" for a, b in sorted(pairs)]))
