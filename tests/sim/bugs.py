@@ -44,7 +44,7 @@ from tests.sim.planting import (
     reading,
     rushing,
     stopping,
-    torn_slow,
+    torn,
     torn_wide,
 )
 from tests.sim.server_bugs import SERVER_BUGS
@@ -236,7 +236,7 @@ BUGS: dict[str, Bug] = {
         patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
     ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn_slow),
+    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=609),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)

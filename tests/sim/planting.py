@@ -94,11 +94,6 @@ def torn(seed: int) -> Settings:
     )
 
 
-def torn_slow(seed: int) -> Settings:
-    """As `torn`, and a sync takes so long that the power often goes first."""
-    return replace(torn(seed), sync_seconds=0.2, trouble_seconds=0.5, is_disk_busy=True)
-
-
 def torn_wide(seed: int) -> Settings:
     """As `torn`, and each write has several sectors, of which any may be lost."""
     return replace(torn(seed), value_bytes=1500, read_share=0.3, entries_per_message_bytes=1 << 20)
@@ -246,8 +241,9 @@ def replaying(seed: int) -> Settings:
         think_seconds=0.05,
         read_share=0.2,
         replay_seconds=8.0,
-        snapshot_count=10_000,
+        snapshot_count=25,
         catchup_entries=1,
+        commit_interval_seconds=0.1,
         v2_share=0.3,
         lease_share=0.3,
         has_lease_keepers=True,
