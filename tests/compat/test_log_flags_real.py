@@ -73,11 +73,12 @@ def levels(content: bytes) -> set[str]:
         ("stdout", {"stdout"}),
         ("stdout,stderr", {"stdout", "stderr"}),
         ("a.log", {"a.log"}),
+        ("stderr,file://{}/%61.log", {"stderr", "a.log"}),
         ("a.log,b.log,stdout", {"a.log", "b.log", "stdout"}),
     ],
 )
 def test_where_the_log_goes(tmp_path: Path, whose: str, outputs: str, places: set[str]) -> None:
-    run = Run(tmp_path, whose, [f"--log-outputs={outputs}"], ready_in="a.log")
+    run = Run(tmp_path, whose, [f"--log-outputs={outputs.format(tmp_path)}"], ready_in="a.log")
     run.stop()
     files = {"stdout": run.stdout, "stderr": run.stderr, "a.log": tmp_path / "a.log", "b.log": tmp_path / "b.log"}
     written = {name: path.read_bytes() for name, path in files.items() if path.exists()}
@@ -115,7 +116,7 @@ def test_rotation(tmp_path: Path, whose: str, compress: bool) -> None:
     (tmp_path / "etcd.log").write_bytes(b"x" * (MEGABYTE - 1) + b"\n")
     for name in ("etcd-2020-01-02T03-04-05.000.log", "etcd-2020-01-02T03-04-05.100.log", "etcd-audit.log"):
         (tmp_path / name).write_text(name)
-    rotation = {"maxsize": 1, "maxbackups": 2, "compress": compress}
+    rotation = {"MaxSize": 1, "maxage": None, "maxbackups": 2, "compress": compress}
     flags = ["--log-outputs=etcd.log", "--enable-log-rotation", f"--log-rotation-config-json={json.dumps(rotation)}"]
     run = Run(tmp_path, whose, flags, ready_in="etcd.log")
     wait_until(lambda: "etcd-2020-01-02T03-04-05.000.log" not in os.listdir(tmp_path))

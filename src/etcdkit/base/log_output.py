@@ -13,11 +13,13 @@ import atexit
 import json
 import os
 import queue
+import re
 import socket
 import threading
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Protocol
+from urllib.parse import unquote
 
 from etcdkit.base.log_rotation import LogRotation, RotatingFile
 
@@ -120,10 +122,11 @@ def _open_output(name: str, rotation: LogRotation | None) -> Output:
             reason = f"dial unixgram {JOURNAL_SOCKET}: connect: no such file or directory"
             raise LogOutputError(f"can't find journal ({reason})")
         return JournalOutput()
+    path = unquote(url[1]) if (url := re.fullmatch(r"(?i)file:(?://(?:localhost)?)?(/(?!/).*)", name)) else name
     try:
         if rotation is not None:
-            return RotatingFile(Path(name), rotation)
-        return StreamOutput(os.open(name, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644), is_owned=True)
+            return RotatingFile(Path(path), rotation)
+        return StreamOutput(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644), is_owned=True)
     except OSError as error:
         reason = (error.strerror or str(error)).lower()
         raise LogOutputError(f'couldn\'t open sink "{name}": open {name}: {reason}') from error

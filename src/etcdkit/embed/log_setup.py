@@ -68,6 +68,7 @@ def _load_rotation(text: str) -> dict[str, Any]:
         raise ConfigError(
             f"invalid log rotation config: json: cannot unmarshal {kind} into Go value of type embed.logRotationConfig"
         )
+    settings = {name.lower(): value for name, value in settings.items() if value is not None}  # as Go's decoder
     for name, go_type in _ROTATION_TYPES.items():
         value = settings.get(name)
         wanted = bool if go_type == "bool" else int
