@@ -8,7 +8,7 @@ value, with the error texts of Go's JSON decoder. The value itself is parsed and
     keys that Go's etcd lacks      also the flag's text in quotes; a list where the flag has commas
 
 No key is dropped in silence. One that is not read causes a warning, because files for other versions have such keys.
-It stops the start if Go's etcd would act on it, or if it has the name of a setting about access that does not hold.
+It stops the start if Go's etcd would act on it, or if it is, or looks like, a setting about access that does not hold.
 
 The file is in UTF-8, UTF-16 or UTF-32, with any line ends; comments may be in any code page.
 
@@ -17,6 +17,7 @@ Upstream: embed.ConfigFromFile.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -25,7 +26,7 @@ from typing import Any, Final
 from etcdkit.base.go_text import quote_text
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
-from etcdkit.embed.settings.file_keys import KEYS, MAPS, UNSUPPORTED, find_nearest, find_same_names, is_about_access
+from etcdkit.embed.settings.file_keys import KEYS, MAPS, UNSUPPORTED, find_meant_keys, find_nearest, is_about_access
 from etcdkit.embed.settings.flag_table import OURS, ServerFlag
 from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text, parse_value
 from etcdkit.embed.settings.go_yaml import find_dropped_keys, find_line_with, load_document
@@ -60,18 +61,24 @@ def read_config_file(path: str) -> ParsedServerFlags:
     if not isinstance(document, dict):
         raise ConfigError(f"{_DECODE} {_json_kind(document)} into Go value of type embed.configYAML")
     parsed = ParsedServerFlags()
-    for key, line in find_dropped_keys(text):
-        parsed.warn("ignoring a key that is repeated below, or is not in the first document", key=key, line=line)
     settings = sorted(_flatten(document), key=lambda setting: "." in setting[0])  # a key in a map takes precedence
     for key, value in settings:
         if key in KEYS:
             _set(parsed, key, value)
     unknown = [(key, value) for key, value in settings if key not in KEYS]
-    if len(unknown) > UNKNOWN_KEYS_MAX:
-        raise ConfigError(f"{Path(path)}: more than {UNKNOWN_KEYS_MAX} unknown keys")
-    for key, value in unknown:
+    ignored = list(unknown)
+    for key, value, line in find_dropped_keys(text):
+        ignored.append((key.lower(), value))
+        parsed.warn("ignoring a key that is repeated below, or is not in the first document", key=key, line=line)
+    anchored = set(re.findall(r"(?m)^[ .]*([\w-]+): +&", text.lower()))  # templates; their keys count where used
+    for key, value in ignored:  # grows by the keys of ignored maps
+        if len(ignored) > UNKNOWN_KEYS_MAX:
+            raise ConfigError(f"{Path(path)}: more than {UNKNOWN_KEYS_MAX} unknown keys")
         if value not in _EMPTY:
-            _check_unknown(parsed, key, value)
+            _check_ignored(parsed, key, value)
+        if isinstance(value, dict) and (key in MAPS or key.rpartition(".")[2] not in anchored):
+            ignored += [(f"{key}.{name}".lower(), item) for name, item in value.items()]
+    for key, _ in unknown:
         parsed.warn("ignoring an unknown key of the configuration file", key=key, nearest_known_key=find_nearest(key))
     return parsed
 
@@ -106,17 +113,19 @@ def _set(parsed: ParsedServerFlags, key: str, value: object) -> None:
     parsed.values[flag.name] = setting
 
 
-def _check_unknown(parsed: ParsedServerFlags, key: str, value: object) -> None:
+def _check_ignored(parsed: ParsedServerFlags, key: str, value: object) -> None:
     """Raise ConfigError if the member must not start without this key."""
-    meant = [known for known in find_same_names(key) if is_about_access(KEYS[known])]
-    for known in meant:
+    lost = [known for known in find_meant_keys(key) if is_about_access(KEYS[known])]
+    for known in tuple(lost):
         flag = KEYS[known]
         with suppress(ConfigError, ConfigFileExit):
             if _read_value(flag, known, value) == parsed.values.get(flag.name, parse_value(flag, flag.default)):
-                return
-    if meant:
-        raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(meant)}")
-    if value and key.startswith(UNSUPPORTED):
+                lost.remove(known)
+    if lost and key in KEYS:
+        raise ConfigError(f"{key} is overridden below, or is not in the first document", "write it, and its map, once")
+    if lost:
+        raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(lost)}")
+    if value and key not in KEYS and key.startswith(UNSUPPORTED):
         raise ConfigError(f"the key {quote_text(key)} is not supported", "remove it; docs/flags.md has the keys")
 
 

@@ -64,6 +64,7 @@ UNSUPPORTED: Final = (
 )  # fmt: skip
 
 _OTHER_ACCESS_FLAGS: Final = ("enable-dashboard", "enable-v2", "enable-grpc-gateway", "audit-log")
+_TYPO_LIKENESS_MIN: Final = 0.8
 
 
 def is_about_access(flag: ServerFlag) -> bool:
@@ -73,16 +74,21 @@ def is_about_access(flag: ServerFlag) -> bool:
     return flag.section in (SECURITY, AUTH) or flag.name in _OTHER_ACCESS_FLAGS
 
 
-def find_same_names(key: str) -> list[str]:
-    """Return the keys with the name of an unknown one, but in another spelling or map. Its own map is preferred."""
+def find_meant_keys(key: str) -> list[str]:
+    """Return the keys with the same name in any spelling or map, or else nearly the same. Its own map is preferred."""
     place, name = _split(key)
-    found = [known for known in KEYS if _split(known)[1] == name]
-    return [known for known in found if _split(known)[0] == place] or found
+    names = {known: _split(known)[1] for known in KEYS}
+    own = {known: names[known] for known in KEYS if known.rpartition(".")[0] == place}
+    for likeness in (1, _TYPO_LIKENESS_MIN):
+        for keys in (own, names):
+            if close := difflib.get_close_matches(name, keys.values(), 1, likeness):
+                return [known for known in keys if keys[known] in close]
+    return []
 
 
 def find_nearest(key: str) -> str:
     """Return the known key that is most like an unknown one; empty if none is similar."""
-    return next(iter(find_same_names(key) or difflib.get_close_matches(key, [*KEYS, *MAPS], 1)), "")
+    return next(iter(find_meant_keys(key) or difflib.get_close_matches(key, [*KEYS, *MAPS], 1)), "")
 
 
 def _split(key: str) -> tuple[str, str]:

@@ -5,7 +5,7 @@
     y, n, on, off, yes, no    booleans
     12:30, 2024-01-02         text (PyYAML's own rules would return 750 and a date)
 
-Of several documents only the first one counts.
+Of several documents only the first one counts. Of equal keys the last one counts, also if it comes from a merge (`<<`).
 
 Upstream: resolve.go of gopkg.in/yaml.v2, and sigs.k8s.io/yaml.
 """
@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
@@ -52,6 +53,13 @@ class GoLoader(_Base):  # type: ignore[misc]
 
     yaml_implicit_resolvers = {"<": [(_MERGE, re.compile("<<$"))], None: [(_PLAIN, re.compile(""))]}
 
+    def flatten_mapping(self, node: yaml.MappingNode) -> None:
+        """Put merged keys in the place of their `<<`; PyYAML would put them first."""
+        parts, node.value = [yaml.MappingNode(node.tag, [pair]) for pair in node.value], []
+        for part in parts:
+            super().flatten_mapping(part)
+            node.value += part.value
+
 
 # A tag does not change how a word is read, so a value that does not fit its tag is refused like any other wrong value.
 for _tag in (_PLAIN, _MERGE, *(f"tag:yaml.org,2002:{name}" for name in _SCALARS)):
@@ -72,20 +80,27 @@ def load_document(text: str) -> Any:
         raise ValueError(f"yaml: {error}") from None
 
 
-def find_dropped_keys(text: str) -> list[tuple[str, int]]:
-    """Return name and line of the keys, in the first two levels, that are repeated below or in a later document."""
-    dropped: list[yaml.Node] = []
-    with suppress(yaml.YAMLError):  # in a later document, which etcd does not parse
+def find_dropped_keys(text: str) -> Iterator[tuple[str, object, int]]:
+    """Yield path, value and line of the keys that are repeated below or are in a later document."""
+    loader = GoLoader("")
+    with suppress(yaml.YAMLError, ValueError):  # in a later document, which etcd does not parse
         for number, root in enumerate(yaml.compose_all(text, Loader=GoLoader)):
-            for node in dict.fromkeys([root, *(value for _, value in _pairs(root))]):
-                keys = [key for key, _ in _pairs(node) if isinstance(key, yaml.ScalarNode) and key.tag != _MERGE]
-                last = {key.value: key for key in keys}
-                dropped += [key for key in keys if number or last[key.value] is not key]
-    return [(key.value, key.start_mark.line + 1) for key in dropped]
+            for prefix, node, pairs in list(_find_maps(root, "", set())):
+                loader.flatten_mapping(node)
+                last = {key.value: key for key, _ in node.value if isinstance(key, yaml.ScalarNode)}
+                for key, value in pairs:
+                    if node is root if number else last[key.value] is not key:
+                        yield prefix + key.value, loader.construct_document(value), key.start_mark.line + 1
 
 
-def _pairs(node: yaml.Node) -> list[tuple[yaml.Node, yaml.Node]]:
-    return node.value if isinstance(node, yaml.MappingNode) else []
+def _find_maps(node: Any, prefix: str, seen: set[yaml.Node]) -> Iterator[tuple[str, yaml.MappingNode, list[Any]]]:
+    """Yield each map once, with its path and its own pairs. Merged ones are meant to be overridden."""
+    if isinstance(node, yaml.MappingNode) and node not in seen and prefix.count(".") < 2:  # as deep as TLS maps
+        seen.add(node)
+        pairs = [(key, value) for key, value in node.value if isinstance(key, yaml.ScalarNode) and key.tag != _MERGE]
+        yield prefix, node, pairs
+        for key, value in pairs:
+            yield from _find_maps(value, f"{prefix}{key.value}.", seen)
 
 
 def find_line_with(text: str, character: str) -> int | None:

@@ -121,6 +121,26 @@ def test_an_unknown_key_is_named_with_the_nearest_known_one(read, text, key, nea
             "client-cert-auth: true\nclient-transport-security: {client-cert-auth: false}",
             "keep only the key client-transport-security.client-cert-auth",
         ),
+        *(
+            (f"client-transport-security: {{{key}: [a]}}", "write client-transport-security.allowed-cn")
+            for key in ("alowed-cn", "allowed-cns", "cert-allowed-cn")
+        ),
+        ("client-clr-file: x", "write client-crl-file"),
+        ("enabled-v2: false", "write enable-v2"),
+        (
+            "peer-client-cert-auth: true\nsecurity: {tls: {client-cert-auth: true}}",
+            "write client-cert-auth or client-transport-security.client-cert-auth",
+        ),
+        *(
+            (text, "write it, and its map, once")
+            for text in (
+                "client-transport-security: &a\n  client-cert-auth: true\nclient-transport-security: {cert-file: a}",
+                "client-transport-security: {client-cert-auth: true, client-cert-auth: false}",
+                "client-transport-security: {client-cert-auth: true, <<: {client-cert-auth: false}}",
+                "name: a\n---\npeer-transport-security: {allowed-cn: [a]}",
+                "enable-v2: false\nenable-v2: true",
+            )
+        ),
     ],
 )
 def test_a_setting_about_access_is_never_dropped(read, text, advice):
@@ -159,7 +179,11 @@ def test_one_setting_under_two_names_starts_as_3_6(read):
     ("text", "warning"),
     [
         ("name: a\nname: b\n", {"key": "name", "line": 1}),
-        ("name: b\nsocket-options:\n  reuse-port: true\n  reuse-port: false\n", {"key": "reuse-port", "line": 3}),
+        (
+            "name: b\nsocket-options:\n  reuse-port: true\n  reuse-port: false\n",
+            {"key": "socket-options.reuse-port", "line": 3},
+        ),
+        ("name: a\n<<: {name: b}\n", {"key": "name", "line": 1}),
         ("name: b\n---\nmax-wals: 1\n---\n[", {"key": "max-wals", "line": 3}),
         ("NAME: a\nname: b\n", {"key": "name", "setting": "name"}),
     ],
@@ -176,9 +200,26 @@ def test_a_merged_map_may_override_its_keys(read):
     assert (config.peer_cert_file, config.peer_key_file, warnings) == ("a", "c", [])
 
 
-def test_unknown_keys_are_limited(read):
+@pytest.mark.parametrize(
+    "text",
+    [
+        "cert-file: a\ncert-file: a",
+        "client-transport-security: {cert-file: a, key-file: }\nclient-transport-security: {cert-file: a}",
+        "cert-file: a\n---\ncert-file: a",
+        "template: &tls\n  cert-file: b\nclient-transport-security: {<<: *tls, cert-file: a}",
+        "cert-file: a\nother: {name: b, colour: red}",
+    ],
+)
+def test_an_ignored_key_that_costs_no_setting_about_access_only_warns(read, text):
+    config, warnings = read(text)
+
+    assert (config, len(warnings)) == (Config(cert_file="a"), 1)
+
+
+@pytest.mark.parametrize("content", [{f"key{number}": 1 for number in range(1001)}, "{a: &x {b: *x, c: *x}}"], ids=type)
+def test_unknown_keys_are_limited(read, content):
     with pytest.raises(ConfigError, match="more than 1000 unknown keys"):
-        read({f"key{number}": 1 for number in range(1001)})
+        read(content)
 
 
 @pytest.mark.parametrize(

@@ -70,3 +70,7 @@ def test_mistakes(text: str) -> None:
 
 def test_maps_may_be_merged_and_the_first_document_counts() -> None:
     assert load_document("a: &x {b: 1}\nc: {<<: *x, d: 2}\n---\nc: 5\n") == {"a": {"b": 1}, "c": {"b": 1, "d": 2}}
+
+
+def test_a_merge_overrides_the_keys_above_it() -> None:
+    assert load_document("{a: 1, <<: [{a: 2, b: 2}, {a: 3}], b: 4}") == {"a": 2, "b": 4}
