@@ -85,11 +85,15 @@ right_confirm_read = reads._confirm
 
 
 def ignore_older_term(raft: Raft, message: Message) -> bool:
-    """A follower takes an old leader's heartbeats and responses, so it asks that leader and believes it."""
+    """A follower follows an old leader, so it asks that one and believes it.
+
+    To take its responses is not enough for a stale read: a follower that knows its term never asks an old leader.
+    """
     if message.term < raft.term and raft.role == FOLLOWER:
-        if message.type in (MSG_HEARTBEAT, MSG_READ_INDEX_RESP):
+        if message.type == MSG_READ_INDEX_RESP:
             return True
-        if message.type == MSG_APP:
+        if message.type in (MSG_HEARTBEAT, MSG_APP):  # an answer would tell it the new term
+            raft.leader_id = message.from_
             return False
     return right_settle_term(raft, message)
 
