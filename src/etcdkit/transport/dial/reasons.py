@@ -61,8 +61,10 @@ def dial_text(address: str, error: BaseException | None, network: str = "tcp") -
         return f"dial {network}: lookup {address.rpartition(':')[0].strip('[]')}: no such host"
     if isinstance(error, TimeoutError):
         return f"dial {network} {address}: i/o timeout"
-    if isinstance(error, OSError) and error.errno and error.errno > 0:  # asyncio has texts of its own
-        return f"dial {network} {address}: connect: {os.strerror(error.errno).lower()}"
+    # asyncio has texts of its own, and puts those of a host with several addresses into one error without a number.
+    first = str(error).partition("[Errno ")[2].partition("]")[0]
+    if isinstance(error, OSError) and (number := error.errno or (int(first) if first.isdecimal() else 0)) > 0:
+        return f"dial {network} {address}: connect: {os.strerror(number).lower()}"
     return f"dial {network} {address}: {getattr(error, 'strerror', None) or str(error) or type(error).__name__}"
 
 
