@@ -41,6 +41,7 @@ from tests.sim.planting import (
     dueling,
     hanging,
     overtaken,
+    overtaken_and_lagging,
     reading,
     rushing,
     stopping,
@@ -272,7 +273,7 @@ BUGS: dict[str, Bug] = {
         world=divided_five,
     ),
     "a follower ignores the term of an old leader": Bug(
-        patch=Patch(step, "_settle_term", ignore_older_term), world=overtaken
+        patch=Patch(step, "_settle_term", ignore_older_term), world=overtaken_and_lagging
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(

@@ -217,6 +217,19 @@ def divided_five(seed: int) -> Settings:
     return replace(overtaken(seed), members=5)
 
 
+def overtaken_and_lagging(seed: int) -> Settings:
+    """A follower applies late, so it needs the new leader's index to answer right."""
+    return replace(
+        overtaken(seed),
+        trouble_seconds=1.5,
+        chaos_seconds=16.0,
+        read_share=0.8,
+        commit_interval_seconds=0.1,
+        commit_seconds=0.3,
+        congested_steps=2,
+    )
+
+
 def rushing(seed: int) -> Settings:
     """Members campaign while their disks hang, and lose their power."""
     return replace(
