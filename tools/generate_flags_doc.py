@@ -47,7 +47,7 @@ such as `5s`, or whole nanoseconds. Go's etcd takes only the latter, and reads t
 | its `client` | the list `endpoints`, `dial-timeout`, `request-timeout`, `keepalive-time`, `keepalive-timeout`, `secure` (`cert`, `key`, `cacert`, `insecure-transport`, `insecure-skip-tls-verify`), `auth` (`username`, `password`) |
 
 An unknown or repeated key causes a warning. The start fails for a key that Go's etcd reads and etcdkit does not, and for
-a setting about access that has two values, or would be lost by its spelling (`client_cert_auth`, `alowed-cn`)
+a setting about access that two keys contradict, or that would be lost by its spelling (`client_cert_auth`, `alowed-cn`)
 or place (a repeated or unknown map, a second document). A name far from every known one (`ca-file`) only warns.
 """
 

@@ -119,7 +119,10 @@ def _check_ignored(parsed: ParsedServerFlags, key: str, value: object) -> None:
     for known in tuple(lost):
         flag = KEYS[known]
         with suppress(ConfigError, ConfigFileExit):
-            if _read_value(flag, known, value) == parsed.values.get(flag.name, parse_value(flag, flag.default)):
+            default = parse_value(flag, flag.default)
+            actual = parsed.values.get(flag.name, default)
+            # Lines that are appended to a sample file replace its values on purpose.
+            if (key in KEYS and actual != default) or _read_value(flag, known, value) == actual:
                 lost.remove(known)
     if lost and key in KEYS:
         raise ConfigError(f"{key} is overridden below, or is not in the first document", "write it, and its map, once")

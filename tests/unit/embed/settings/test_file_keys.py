@@ -204,6 +204,7 @@ def test_a_merged_map_may_override_its_keys(read):
     "text",
     [
         "cert-file: a\ncert-file: a",
+        "cert-file: sample\ncert-file: a",
         "client-transport-security: {cert-file: a, key-file: }\nclient-transport-security: {cert-file: a}",
         "cert-file: a\n---\ncert-file: a",
         "template: &tls\n  cert-file: b\nclient-transport-security: {<<: *tls, cert-file: a}",
