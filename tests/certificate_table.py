@@ -15,6 +15,7 @@ IS_CA = "basicConstraints=critical,CA:TRUE"
 IDS = "subjectKeyIdentifier=hash; authorityKeyIdentifier=keyid"
 CA_ID = "subjectKeyIdentifier=hash"
 USUAL_CA = f"{IS_CA}; keyUsage=critical,digitalSignature,keyCertSign; {CA_ID}"
+EXCLUDES = "nameConstraints=critical,excluded;DNS:"
 KUBERNETES = f"basicConstraints=CA:FALSE; keyUsage=keyEncipherment,dataEncipherment; {BOTH}; {NAME}"
 KEYS = {
     "ec": "-algorithm EC -pkeyopt ec_paramgen_curve:P-256",
@@ -41,12 +42,14 @@ class Recipe:
     revokes_0x1000: bool = False
     # Whether the CA file has another CA of the same name "before" or "after" it, or "only" that; or the CA "renewed".
     other_ca: str = ""
-    # Go's verdicts.
+    # Go's verdicts; with `is_only_ours`, ours.
     as_server: bool = True
     as_client: bool = True
     # Why OpenSSL refuses it as a server although Go accepts it; and whether it does so as a client, too.
     limit: str = ""
     is_limit_for_clients: bool = True
+    # Go refuses it, but it gives no more access, and releases have accepted it.
+    is_only_ours: bool = False
 
 
 NEVER = {"as_server": False, "as_client": False}
@@ -90,14 +93,25 @@ RECIPES = {
     "old CA first": Recipe(other_ca="before"),
     "new CA first": Recipe(other_ca="after"),
     "another CA of that name": Recipe(other_ca="only", **NEVER),
-    "CA without constraints": Recipe(ca="keyUsage=keyCertSign", **NEVER),
+    "CA without constraints": Recipe(ca="keyUsage=keyCertSign", is_only_ours=True),
     "CA that is none": Recipe(ca=NO_CA, **NEVER),
     "CA that may not sign": Recipe(ca=f"{IS_CA}; keyUsage=digitalSignature", **NEVER),
     "CA for other names": Recipe(ca=f"{IS_CA}; nameConstraints=critical,permitted;DNS:example", **NEVER),
     "path too long": Recipe(ca=f"{IS_CA},pathlen:0", middle="sent", **NEVER),
     "unknown critical extension": Recipe(leaf=f"{NAME}; 1.2.3.4=critical,DER:0500", **NEVER),
-    "sha-224": Recipe(signing="-sha224", **NEVER),
-    "ed448": Recipe(ca_key="ed448", **NEVER),
+    "wildcard over an excluded name": Recipe(
+        leaf="subjectAltName=DNS:*.etcd.test", ca=f"{IS_CA}; {EXCLUDES}A.etcd.test", host="a.etcd.test", **NEVER
+    ),
+    "wildcard beside an excluded name": Recipe(
+        leaf="subjectAltName=DNS:*.etcd.test", ca=f"{IS_CA}; {EXCLUDES}a.other.test", host="a.etcd.test"
+    ),
+    "sha-224": Recipe(signing="-sha224", is_only_ours=True),
+    "sha-3": Recipe(ca_key="rsa", signing="-sha3-256", is_only_ours=True),
+    "ed448": Recipe(ca_key="ed448", is_only_ours=True),
+    "rsa-pss with the longest salt": Recipe(
+        ca_key="rsa", signing="-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max", is_only_ours=True
+    ),
+    "negative serial number": Recipe(signing="-set_serial -5", is_only_ours=True),
     "any usage": Recipe(
         leaf=f"{NAME}; extendedKeyUsage=anyExtendedKeyUsage", limit="purpose", is_limit_for_clients=False
     ),

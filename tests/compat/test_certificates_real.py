@@ -40,6 +40,7 @@ USUAL = [
     "old CA first",
     "small key of the CA",
 ]
+SHARED = [name for name, recipe in RECIPES.items() if not recipe.is_only_ours]
 REJECTED = "rejected connection on"
 
 
@@ -145,7 +146,7 @@ def check_client_role(member, recipe, is_accepted):
     assert member.ask_our_clients("node") == expected
 
 
-@pytest.mark.parametrize("name", RECIPES if os.environ.get("ETCDKIT_ALL_CERTIFICATES") else USUAL)
+@pytest.mark.parametrize("name", SHARED if os.environ.get("ETCDKIT_ALL_CERTIFICATES") else USUAL)
 def test_the_verdicts_are_equal(name, tmp_path, monkeypatch):
     recipe = RECIPES[name]
     monkeypatch.chdir(tmp_path)

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import base64
-import re
 from collections import Counter
 from datetime import datetime
 from functools import lru_cache
@@ -17,14 +16,11 @@ from etcdkit.base.pem import read_blocks
 # Object identifiers, as they are encoded: extended key usages (1.3.6.1.5.5.7.3.x), and extensions (2.5.29.x).
 SERVER_AUTH: Final = b"\x2b\x06\x01\x05\x05\x07\x03\x01"
 CLIENT_AUTH: Final = b"\x2b\x06\x01\x05\x05\x07\x03\x02"
-_SUBJECT_KEY_ID, _KEY_USAGE, _BASIC_CONSTRAINTS, _AUTHORITY_KEY_ID, _EXTENDED_KEY_USAGE = (
-    bytes((0x55, 0x1D, number)) for number in (14, 15, 19, 35, 37)
+_SUBJECT_KEY_ID, _KEY_USAGE, _NAMES, _NAME_CONSTRAINTS, _AUTHORITY_KEY_ID, _EXTENDED_KEY_USAGE = (
+    bytes((0x55, 0x1D, number)) for number in (14, 15, 17, 30, 35, 37)
 )
 _ANY_USAGE: Final = _EXTENDED_KEY_USAGE + b"\x00"
-# The algorithms that Go has, in hex. Keys: RSA, the NIST curves, Ed25519. Signatures: these with SHA-256, -384 or -512;
-# with RSA-PSS the salt is as long as the hash.
-_COMMON_KEY: Final = "06092a864886f70d0101010500|06072a8648ce3d020106(082a8648ce3d030107|052b8104002[123])|06032b6570"
-_COMMON_SIGNATURE: Final = "06092a864886f70d01010([bcd].*|a.*a2030201[234]0)|06082a8648ce3d04030[234]|06032b6570"
+_EXCLUDED_TAG, _DNS_TAG = 0xA1, 0x82
 _VERSION_TAG, _EXTENSIONS_TAG, _UTC_TIME_TAG, _KEY_ID_TAG, _LONG_LENGTH = 0xA0, 0xA3, 0x17, 0x80, 0x80
 
 
@@ -38,10 +34,9 @@ class X509Fields(NamedTuple):
     key_id: bytes
     issuer_key_id: bytes
     usages: frozenset[bytes]  # The extended key usages.
-    may_sign: bool  # It has basic constraints, or is of version 1. OpenSSL checks their value.
     lacks_digital_signature: bool  # Its key usage does not include that.
-    has_common_key: bool
-    has_common_signature: bool
+    dns_names: frozenset[bytes]  # In lower case.
+    excluded_names: frozenset[bytes]  # The DNS names that its name constraints exclude, in lower case.
 
     def allows(self, usage: bytes) -> bool:
         return not self.usages or usage in self.usages or _ANY_USAGE in self.usages
@@ -80,6 +75,7 @@ def read_der(der: bytes) -> X509Fields | None:
             end = (b"19" if end >= b"50" else b"20") + end
         parts = [_split(each) for _, each in _split(_inner(dict(fields).get(_EXTENSIONS_TAG)))]
         extensions = {each[0][1]: each[-1][1] for each in parts}
+        excluded = _split(dict(_split(_inner(extensions.get(_NAME_CONSTRAINTS)))).get(_EXCLUDED_TAG, b""))
         return X509Fields(
             der=der,
             serial=int.from_bytes(serial, signed=True),
@@ -90,13 +86,16 @@ def read_der(der: bytes) -> X509Fields | None:
             key_id=_inner(extensions.get(_SUBJECT_KEY_ID)),
             issuer_key_id=dict(_split(_inner(extensions.get(_AUTHORITY_KEY_ID)))).get(_KEY_ID_TAG, b""),
             usages=frozenset(name for _, name in _split(_inner(extensions.get(_EXTENDED_KEY_USAGE)))),
-            may_sign=_BASIC_CONSTRAINTS in extensions or not has_version,
             lacks_digital_signature=_KEY_USAGE in extensions and _inner(extensions[_KEY_USAGE])[1:] < b"\x80",
-            has_common_key=bool(re.fullmatch(_COMMON_KEY, _inner(key).hex())),
-            has_common_signature=bool(re.fullmatch(_COMMON_SIGNATURE, algorithm.hex())),
+            dns_names=_dns_names(_inner(extensions.get(_NAMES))),
+            excluded_names=_dns_names(b"".join(subtree for _, subtree in excluded)),
         )
     except (IndexError, ValueError):
         return None
+
+
+def _dns_names(der: bytes) -> frozenset[bytes]:
+    return frozenset(name.lower() for tag, name in _split(der) if tag == _DNS_TAG)
 
 
 def _inner(der: bytes | None) -> bytes:

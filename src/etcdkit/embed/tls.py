@@ -26,14 +26,11 @@ from etcdkit.embed.settings.urls import parse_url
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings
 from etcdkit.transport.tls.ciphers import lacks_http2_suite
+from etcdkit.transport.tls.own_certificate import SMALL_KEY
 
 FIXTURES: Final = "fixtures"
 # The protocols of ports without gRPC: they serve only HTTP/1.1.
 ALPN_HTTP1: Final = ("http/1.1",)
-CURE: Final = (
-    "issue it again with a subject other than its CA's, keyUsage=digitalSignature, authorityKeyIdentifier=keyid and "
-    "extendedKeyUsage=serverAuth,clientAuth, from a CA whose key, if it is RSA, has at least 2048 bits"
-)
 
 
 class MemberTls:
@@ -55,14 +52,12 @@ class MemberTls:
         self.fetch = functools.partial(fetch, tls=self.client_of_peers)
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
-        if not peers.is_empty and _has_tls(config.listen_peer_urls) and (fault := self.peers.find_own_fault()):
-            _refuse_certificate(config, log, f"peers would refuse {peers.cert_file}", fault)
+        if _has_tls(config.listen_peer_urls):
+            _check_own_certificate(self.peers, config, log, is_peer=True)
         if _has_tls(config.listen_client_urls):
             _check(self._clients)
             _check_http2(clients)
-            # Go's clients accept the other faults. With this one, OpenSSL does not even show the certificate.
-            if not clients.is_empty and "too weak" in (fault := self._clients.find_own_fault()):
-                _refuse_certificate(config, log, f"no client could connect with {clients.cert_file}", fault)
+            _check_own_certificate(self._clients, config, log, is_peer=False)
         if _has_tls((*config.listen_client_http_urls, *config.listen_metrics_urls)):
             _check(self._http1)
 
@@ -221,12 +216,22 @@ def _check(credentials: Credentials) -> None:
         raise StartError(str(error)) from None
 
 
-def _refuse_certificate(config: Config, log: logging.Logger, effect: str, fault: str) -> None:
-    """Raise StartError, before a file is changed. A member that has run with it, perhaps alone, must start again."""
-    text = f"{effect}, which Go accepts and OpenSSL does not: {fault}; {CURE}"
-    if not (config.member_path / "store").exists():
-        raise StartError(text)
-    log_warn(log, text)
+def _check_own_certificate(credentials: Credentials, config: Config, log: logging.Logger, *, is_peer: bool) -> None:
+    """Warn of a fault. Raise StartError, before a file is changed, if it would break a take-over from Go."""
+    urls = map(parse_url, config.initial_advertise_peer_urls if is_peer else config.advertise_client_urls)
+    hosts = [url.hostname for url in urls if url.is_secure and not url.is_socket]
+    if found := credentials.find_own_fault(hosts, is_peer=is_peer):
+        path, fault = found
+        # Go's clients accept the other faults. With a small key, OpenSSL does not even show the certificate.
+        is_fatal = is_peer or fault.code == SMALL_KEY
+        effect = (
+            "peers would refuse" if is_peer else "no client could connect with" if is_fatal else "clients may refuse"
+        )
+        text = f"{effect} {path}{', which Go accepts and OpenSSL does not' * fault.is_valid_in_go}: {fault.text}"
+        # A member that has run with it, perhaps alone, must start again.
+        if is_fatal and fault.is_valid_in_go and not (config.member_path / "store").exists():
+            raise StartError(text)
+        log_warn(log, text)
 
 
 def _check_http2(settings: TlsSettings) -> None:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Iterable, Sequence
-from itertools import pairwise
-from typing import Any
+from typing import Any, Final
 
 from etcdkit.base.x509 import X509Fields, read_certificates
+
+WRONG_PURPOSE: Final = 26  # OpenSSL's code for a key usage that does not fit.
 
 
 def read_chains(tls: Any) -> list[list[X509Fields]]:
@@ -33,13 +34,14 @@ def verify_error(message: str, code: int = 1) -> ssl.SSLCertVerificationError:
 
 
 def check_chain(chain: Sequence[X509Fields], usage: bytes) -> None:
-    """Raise an SSLError if Go refuses a chain that OpenSSL has verified. Upstream: x509's Certificate.Verify."""
-    if not chain or any(each.serial < 0 for each in chain):
+    """Raise an SSLError if a chain that OpenSSL has verified gives more access than in Go. Upstream: x509's Verify.
+
+    Algorithms and encodings that only OpenSSL has give no more access, and running clusters rely on them.
+    """
+    if not chain:
         raise verify_error("malformed certificate")
     if not all(each.allows(usage) for each in chain):
-        raise verify_error("certificate specifies an incompatible key usage")
-    for child, parent in pairwise(chain):
-        if child.issuer != parent.subject or not parent.may_sign:
-            raise verify_error("invalid signature: parent certificate cannot sign this kind of certificate")
-        if not (child.has_common_signature and parent.has_common_key):
-            raise verify_error("cannot verify signature: algorithm unimplemented")
+        raise verify_error("certificate specifies an incompatible key usage", WRONG_PURPOSE)
+    # OpenSSL does not see that `*.etcd` covers an excluded `a.etcd`.
+    if any(b"*." + name.partition(b".")[2] in chain[0].dns_names for ca in chain[1:] for name in ca.excluded_names):
+        raise verify_error("a root or intermediate certificate is not authorized to sign for this name")

@@ -20,9 +20,8 @@ from etcdkit.base.x509 import SERVER_AUTH, X509Fields, find_namesakes
 from etcdkit.transport.dial.chains import check_chain, read_chains, verify_error
 from etcdkit.transport.dial.names import Certificate, is_name_valid, mismatch_text
 
-# OpenSSL's codes: a wrong signature or an unknown issuer; a key usage that does not fit; another host name.
+# OpenSSL's codes: a wrong signature or an unknown issuer; another host name.
 WRONG_ISSUER: Final = frozenset({7, 18, 19, 20, 21})
-WRONG_PURPOSE: Final = 26
 WRONG_NAME: Final = 62
 
 

@@ -31,9 +31,10 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.pem import PemFile
-from etcdkit.base.x509 import X509Fields, find_namesakes, read_certificates
+from etcdkit.base.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
+from etcdkit.transport.dial.chains import WRONG_PURPOSE, read_chains
 from etcdkit.transport.dial.context import (
-    WRONG_PURPOSE,
+    WRONG_ISSUER,
     ClientContext,
     load_key_pair,
     make_context,
@@ -45,8 +46,8 @@ from etcdkit.transport.tls.ciphers import DEFAULT_SUITES, openssl_names
 from etcdkit.transport.tls.connection import TlsRefused
 from etcdkit.transport.tls.files import KeyPair, read_authorities, read_key_pair
 from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
-from etcdkit.transport.tls.own_certificate import find_own_fault
-from etcdkit.transport.tls.revocation import FileState, RevocationList, file_state
+from etcdkit.transport.tls.own_certificate import CURES, CertificateFault, find_own_fault, is_sound
+from etcdkit.transport.tls.revocation import FileState, RevocationList, Revoked, file_state
 from etcdkit.transport.tls.sessions import ServerContext
 from etcdkit.transport.tls.settings import TlsSettings
 
@@ -72,10 +73,9 @@ class Credentials:
         self.revoked = RevocationList(settings.crl_file, log) if settings.crl_file else None
         served = (settings.cert_file, settings.key_file)
         shown = (settings.client_cert_file or settings.cert_file, settings.client_key_file or settings.key_file)
-        authorities = settings.trusted_ca_file
         self._server_pair = _FromFiles(served, functools.partial(read_key_pair, *served, log), log)
         self._client_pair = _FromFiles(shown, functools.partial(read_key_pair, *shown, log), log)
-        self._authorities = _FromFiles((authorities,), functools.partial(read_authorities, authorities, log), log)
+        self._authorities: _FromFiles[PemFile] = _FromFiles((settings.trusted_ca_file,), self._read_authorities, log)
         self._server: ServerContext | LenientContext | None = None
         self._server_parts: tuple[object, ...] = ()  # What it was built from.
         self._client_for = functools.lru_cache(maxsize=2)(self._make_client)  # With and without ALPN.
@@ -86,6 +86,11 @@ class Credentials:
         if not self.settings.is_empty:
             self.server_context()
         self.client_context()
+        try:
+            if self.revoked is not None:
+                self.revoked.check([])
+        except Revoked as error:
+            log_warn(self._log, "every certificate is refused until the CRL file can be read", error=str(error))
 
     def server_context(self) -> ServerContext | LenientContext:
         """Return the context for an accepted connection. Raise TlsFilesError if there has never been a valid one."""
@@ -110,14 +115,29 @@ class Credentials:
         context.find()
         return context
 
-    def find_own_fault(self) -> str:
-        """Return why members with these files would refuse each other, although Go's would not; or nothing."""
-        authorities = self._find_authorities()
-        return find_own_fault(self.client_context(), self._server_pair.get(), authorities) if authorities else ""
+    def find_own_fault(self, hosts: Sequence[str], *, is_peer: bool) -> tuple[str, CertificateFault] | None:
+        """Return the certificate file that members or clients would refuse under one of these names, and why."""
+        if self.settings.is_empty or self.settings.is_self_signed:
+            return None
+        pair, shown, trusted = self._server_pair.get(), self._client_pair.get().cert, self._find_authorities()
+        authorities = trusted.content if trusted else b""
+        fault = find_own_fault(self.client_context(), pair, authorities, hosts)
+        if fault and fault.code in WRONG_ISSUER and not (is_peer or fault.is_valid_in_go):
+            # Clients have CA files of their own, so the chain itself counts as trusted.
+            fault = find_own_fault(make_context(pair.cert), pair, b"", hosts)
+            fault = None if fault and fault.code in WRONG_ISSUER else fault
+        own = read_certificates(shown.content) if is_peer and self.settings.wants_client_certificates else ()
+        signers = [each for each in read_certificates(authorities) if any(map(each.may_have_signed, own))]
+        if not fault and not all(each.allows(CLIENT_AUTH) for each in (*own, *signers)):
+            return shown.path, CertificateFault(WRONG_PURPOSE, f"it is not valid for clients; {CURES[WRONG_PURPOSE]}")
+        return (pair.cert.path, fault) if fault else None
 
-    def note_refusal(self, error: BaseException) -> None:
-        """If OpenSSL has refused a client for its key usage, Go's rule decides from now on: the client tries again."""
-        self._has_seen_odd_usage |= getattr(error, "verify_code", None) == WRONG_PURPOSE
+    def note_refusal(self, error: BaseException, tls: ssl.SSLObject | None) -> None:
+        """If OpenSSL has refused a client only for its key usage, Go's rule decides from now on: it tries again."""
+        if getattr(error, "verify_code", None) == WRONG_PURPOSE and isinstance(tls, ssl.SSLObject):
+            with suppress(ssl.SSLError):
+                # OpenSSL has found a way to a trusted CA, but has not checked the signatures yet.
+                self._has_seen_odd_usage |= is_sound(read_chains(tls)[1], CLIENT_AUTH)
 
     def check_allowed_name(self, certificate: Certificate) -> None:
         """Raise TlsRefused unless the certificate of a client or server has one of the allowed names."""
@@ -148,6 +168,12 @@ class Credentials:
     def _find_authorities(self) -> PemFile | None:
         """Return None if the system's CAs count."""
         return self._authorities.get() if self.settings.trusted_ca_file else None
+
+    def _read_authorities(self) -> PemFile:
+        file = read_authorities(self.settings.trusted_ca_file, self._log)
+        if self._authorities.value is not None and not read_certificates(file.content):
+            raise TlsFilesError(f"{file.path} has no certificate; the CAs that it had stay trusted")
+        return file
 
     # -- creation
 
@@ -212,22 +238,22 @@ class _FromFiles(Generic[ValueT]):
         self._paths = paths
         self._make = make
         self._log = log
-        self._value: ValueT | None = None
+        self.value: ValueT | None = None
         self._states: list[FileState | None] = []
 
     def get(self) -> ValueT:
         """Raise TlsFilesError if there has never been a value."""
         # Taken before the files are read, so that a change meanwhile is noticed the next time.
         states = [_state_or_none(path) for path in self._paths]
-        if self._value is None or states != self._states:
+        if self.value is None or states != self._states:
             try:
-                self._value = self._make()
+                self.value = self._make()
             except TlsFilesError as error:
-                if self._value is None:
+                if self.value is None:
                     raise
                 log_warn(self._log, "failed to create cert", error=str(error))
             self._states = states
-        return self._value
+        return self.value
 
 
 class _CurrentContext(ssl.SSLContext):

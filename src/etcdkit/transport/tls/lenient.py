@@ -11,6 +11,7 @@ sessions.
 from __future__ import annotations
 
 import ssl
+import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -21,8 +22,8 @@ from OpenSSL import SSL, crypto
 
 from etcdkit.base.pem import PemFile
 from etcdkit.base.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
-from etcdkit.transport.dial.chains import check_chain, read_chain, verify_error
-from etcdkit.transport.dial.context import WRONG_ISSUER, WRONG_PURPOSE
+from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, read_chain, verify_error
+from etcdkit.transport.dial.context import WRONG_ISSUER
 from etcdkit.transport.tls.files import KeyPair
 
 _BYTES_AT_ONCE: Final = 64 * 1024
@@ -119,7 +120,8 @@ class _LenientSide:
         if (found := self.inner.get_peer_certificate()) is None:
             return {}
         try:
-            one = found.to_cryptography()
+            with warnings.catch_warnings(action="ignore"):  # of a negative serial number
+                one = found.to_cryptography()
             subject = [("commonName", each.value) for each in one.subject if each.oid == x509.NameOID.COMMON_NAME]
             lists = [each.value for each in one.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
         except Exception as error:  # the library has several classes without a common base

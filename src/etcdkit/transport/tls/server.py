@@ -111,7 +111,7 @@ class _Accepted(TlsConnection):
         server.limiter.leave(self)
         if error is None:
             return
-        server.credentials.note_refusal(error)
+        server.credentials.note_refusal(error, self._tls)
         fields: dict[str, object] = {}
         with suppress(ValueError):  # the handshake has not ended
             if certificate := self._tls and self._tls.getpeercert():

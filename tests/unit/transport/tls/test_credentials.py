@@ -53,6 +53,24 @@ def test_bad_files_leave_the_old_context(settings: TlsSettings) -> None:
     assert messages == ["failed to create cert"]
 
 
+def test_an_emptied_or_removed_ca_file_leaves_the_old_context(settings: TlsSettings) -> None:
+    with kept_log() as (log, messages):
+        credentials = Credentials(settings, log)
+        first = credentials.server_context()
+
+        Path(settings.trusted_ca_file).write_text("")
+        assert credentials.server_context() is first
+        Path(settings.trusted_ca_file).unlink()
+        assert credentials.server_context() is first
+    assert messages == ["failed to create cert"] * 2
+
+
+def test_a_missing_crl_is_logged_at_the_start(settings: TlsSettings, tmp_path: Path) -> None:
+    with kept_log() as (log, messages):
+        Credentials(replace(settings, crl_file=str(tmp_path / "nope")), log).check()
+    assert messages == ["every certificate is refused until the CRL file can be read"]
+
+
 def test_refusals_in_gos_words(settings: TlsSettings, tmp_path: Path) -> None:
     junk = tmp_path / "junk"
     junk.write_text("junk")

@@ -1,16 +1,17 @@
-"""Each certificate of the table gets Go's verdict. tests/compat/test_certificates_real.py asks Go itself."""
+"""Each certificate of the table gets its verdict. tests/compat/test_certificates_real.py asks Go itself."""
 
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 import uvloop
 
-from etcdkit.transport.tls import TlsSettings
-from tests.certificate_table import IS_CA, RECIPES, issue, prepare, trust
+from etcdkit.transport.tls import Credentials, TlsSettings
+from tests.certificate_table import IS_CA, KUBERNETES, NAME, RECIPES, Recipe, issue, prepare, trust
 from tests.patience import PATIENCE_SECONDS
-from tests.unit.transport.tls.secure import Silent, secure
+from tests.unit.transport.tls.secure import LOG, Silent, secure
 
 
 class Asking(Silent):
@@ -22,17 +23,23 @@ class Asking(Silent):
         self.has_more.set()
 
 
+def settings_in(folder, name):
+    files = {
+        "cert_file": f"{name}.pem",
+        "key_file": f"{name}.key",
+        "trusted_ca_file": "trusted.pem",
+        "crl_file": "crl.der",
+    }
+    return TlsSettings(**{flag: str(folder / file) for flag, file in files.items()})
+
+
+def own_fault(folder, host="localhost", *, is_peer=True):
+    found = Credentials(settings_in(folder, "node"), LOG).find_own_fault([host], is_peer=is_peer)
+    return found and found[1]
+
+
 async def try_twice(folder, host, *, server, client):
     """Return whether each of two connections gets an answer."""
-
-    def side(name):
-        files = {
-            "cert_file": f"{name}.pem",
-            "key_file": f"{name}.key",
-            "trusted_ca_file": "trusted.pem",
-            "crl_file": "crl.der",
-        }
-        return TlsSettings(**{flag: str(folder / file) for flag, file in files.items()})
 
     async def ask(made):
         try:
@@ -43,7 +50,7 @@ async def try_twice(folder, host, *, server, client):
         app.transport.abort()
         return bool(app.received)
 
-    async with secure(side(server), client=side(client)) as made:
+    async with secure(settings_in(folder, server), client=settings_in(folder, client)) as made:
         return [await ask(made), await ask(made)]
 
 
@@ -58,8 +65,57 @@ def test_the_verdict_is_that_of_go(name, tmp_path):
         return uvloop.run(try_twice(tmp_path, recipe.host, server=server, client=client))
 
     assert verdicts("node", "plain") == [as_server] * 2
+    if not recipe.revokes_0x1000:
+        assert (own_fault(tmp_path, recipe.host) is None) == (as_server and as_client)
     # A port learns of an odd key usage from its own certificate, or from the first client that has one.
     assert verdicts("node", "node") == [as_server and as_client] * 2
     assert verdicts("plain", "node") == [as_client and name not in ("kubernetes", "any usage"), as_client]
     trust(tmp_path, "".join(issue(tmp_path, each, IS_CA, subject="twin") for each in "ab"))  # now by pyOpenSSL
     assert verdicts("plain", "node") == [as_client] * 2
+
+
+@pytest.mark.parametrize("first_issuer", ["", "stranger"])
+def test_a_chain_with_two_versions_of_a_ca_gets_a_cure_that_works(first_issuer, tmp_path):
+    prepare(tmp_path, Recipe())
+    issue(tmp_path, "stranger", IS_CA, subject="stranger")
+    untrusted, crossed = (issue(tmp_path, "new", IS_CA, subject="new", issuer=each) for each in (first_issuer, "ca"))
+    leaf = issue(tmp_path, "node", NAME, subject="node", issuer="new")
+
+    (tmp_path / "node.pem").write_text(leaf + untrusted + crossed)
+    assert own_fault(tmp_path).is_valid_in_go and "has a CA twice" in own_fault(tmp_path).text
+    (tmp_path / "node.pem").write_text(leaf + crossed)
+    assert own_fault(tmp_path) is None
+    (tmp_path / "node.pem").write_text(leaf + untrusted + crossed)
+    trust(tmp_path, untrusted)
+    assert own_fault(tmp_path) is None
+
+
+def test_a_client_port_may_have_a_certificate_of_another_ca(tmp_path):
+    prepare(tmp_path, Recipe(other_ca="only"))
+
+    assert own_fault(tmp_path, is_peer=False) is None
+    assert "subjectAltName" in own_fault(tmp_path, "elsewhere", is_peer=False).text
+    assert "add its CA" in own_fault(tmp_path).text
+
+
+@pytest.mark.parametrize(
+    ("recipe", "changes"),
+    [
+        (Recipe(leaf=KUBERNETES), True),
+        (Recipe(leaf=KUBERNETES, other_ca="only"), False),
+        (RECIPES["only for servers"], False),
+    ],
+    ids=["trusted", "forged", "only for servers"],
+)
+def test_only_a_client_that_go_accepts_changes_the_library_of_a_port(recipe, changes, tmp_path):
+    prepare(tmp_path, recipe)
+
+    async def has_changed():
+        async with secure(settings_in(tmp_path, "plain"), client=settings_in(tmp_path, "node")) as made:
+            before = made.server.credentials.server_context()
+            with suppress(ConnectionError):
+                app = await made.client.connect("127.0.0.1", made.port, Asking, name=recipe.host)
+                await asyncio.wait_for(app.has_more.wait(), PATIENCE_SECONDS)
+            return made.server.credentials.server_context() is not before
+
+    assert uvloop.run(has_changed()) is changes
