@@ -26,7 +26,7 @@ from weakref import WeakKeyDictionary
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
+from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError, RequestTooManyRequests
 from etcdkit.base.version import VERSION
 from etcdkit.client.rpc import errors, method, retry
 from etcdkit.client.rpc.aio_pool import AsyncConnection as AsyncConnection
@@ -126,6 +126,7 @@ class AsyncRpcClient:
         self._password = password
         self._report = report
         self.patience_seconds = patience_seconds
+        self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token)
         self._streams: WeakKeyDictionary[ClientStream, tuple[AsyncConnection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
@@ -154,10 +155,15 @@ class AsyncRpcClient:
         attempts = 0
         renewed = False
         is_unsent = True
+        limited_until = monotonic() + self.limited_seconds if self.limited_seconds else 0.0
         while True:
             try:
                 return target.answer.FromString(await self._attempt(target, body, deadline))
             except EtcdError as error:
+                if error.text == RequestTooManyRequests.text and monotonic() < limited_until:
+                    await self.pool.pause(retry.LIMITED_PAUSE_SECONDS, None)
+                    deadline = self.deadline(timeout)
+                    continue
                 self.tell(attempts, error)
                 attempts += 1
                 is_unsent = is_unsent and retry.had_no_effect(error)
@@ -223,6 +229,10 @@ class AsyncRpcClient:
             self._login.token = (await self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
         except AuthNotEnabled:
             self._login.token = b""
+
+    def borrow_token(self, other: AsyncRpcClient) -> None:
+        """Begin with the token of another client of the same cluster: a learner serves no login."""
+        self._login.token = other._login.token
 
     async def close(self) -> None:
         """Close all connections."""

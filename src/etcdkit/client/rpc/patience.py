@@ -5,14 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError, RequestTooManyRequests
+from etcdkit.client.rpc.retry import LIMITED_PAUSE_SECONDS
 
 Result = TypeVar("Result")
-
-# In addition to the time for which the member holds a refusal back.
-PAUSE_SECONDS: Final = 0.1
 
 
 async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -> Result:
@@ -24,4 +22,4 @@ async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -
         except EtcdError as error:
             if error.text != RequestTooManyRequests.text or monotonic() >= deadline:
                 raise
-        await asyncio.sleep(PAUSE_SECONDS)
+        await asyncio.sleep(LIMITED_PAUSE_SECONDS)

@@ -57,6 +57,10 @@ KEEP_ALIVE_PAUSE_SECONDS: Final = 0.5
 SAME_DEADLINE_SECONDS: Final = 0.1
 # With less time left, the caller gets "too many requests" itself, and no timeout that hides the cause.
 LIMITED_SECONDS_MIN: Final = 1.0
+# Tools whose work may take long wait so long for a member's limits: 1 MB is paid for in this time at 2 kB a second.
+LIMITED_SECONDS_MAX: Final = 600.0
+# In addition to the time for which the member holds a refusal back.
+LIMITED_PAUSE_SECONDS: Final = 0.1
 PAUSE_SECONDS: Final = 0.025
 PAUSE_JITTER_FRACTION: Final = 0.10
 # The pauses between attempts to connect. gRPC's grow to two minutes, which is too long for who holds a lease.

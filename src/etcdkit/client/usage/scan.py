@@ -16,6 +16,7 @@ from typing import Final
 from etcdkit.base.errors import OUT_OF_RANGE, Compacted, EtcdError
 from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
+from etcdkit.client.rpc.retry import LIMITED_SECONDS_MAX
 from etcdkit.client.usage.tally import UsageRow, UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -27,8 +28,6 @@ PAGE_KEYS_FIRST: Final = 4
 PAGE_KEYS_MAX: Final = 128
 PAGE_BYTES: Final = 1024 * 1024
 WINDOW_PAGES: Final = 64
-# How long one read waits for a member's limits: a page is paid for in this time at 2 kB a second.
-LIMITED_SECONDS_MAX: Final = 600.0
 # What a store may need for its present keys alone: records and half-empty pages, and its own tables.
 OVERHEAD_FACTOR: Final = 3
 KEY_OVERHEAD_BYTES: Final = 64
