@@ -61,8 +61,8 @@ class MinFree(NamedTuple):
 def parse_min_free(text: str) -> MinFree:
     """Return the value of --min-free: `10%`, `200MB`, `1GiB`. Raise ValueError."""
     match = _MIN_FREE.fullmatch(text)
-    if match is None or (match[2] not in _UNIT_BYTES and match[2] != "%"):
-        raise ValueError(f"invalid size {text!r}: give a percentage or a size, such as 10% or 200MB")
+    if match is None or (float(match[1]) > 100 if match[2] == "%" else match[2] not in _UNIT_BYTES):
+        raise ValueError(f"invalid size {text!r}: give a percentage up to 100 or a size, such as 10% or 200MB")
     return MinFree(float(match[1]) * _UNIT_BYTES.get(match[2], 1), match[2] == "%")
 
 
@@ -78,10 +78,10 @@ def choose_next(members: Sequence[MemberState], done: Collection[int]) -> Member
 
 
 def defragment(
-    client: Client | ClusterAccess, *, min_free: str = "0", disarm: bool = False, log: AdminLog = DEFAULT_LOG
+    client: Client | ClusterAccess, *, min_free: str | int = "0", disarm: bool = False, log: AdminLog = DEFAULT_LOG
 ) -> dict[str, int]:
     """Defragment each member that has `min_free` to gain. Return the new sizes by endpoint. Raise AdminError."""
-    access, least = access_of(client), parse_min_free(min_free)
+    access, least = access_of(client), parse_min_free(str(min_free))
     done: set[int] = set()
     sizes = {}
     with access.new_client(access.endpoints) as cluster:
@@ -140,17 +140,15 @@ def _ask_member(access: ClusterAccess, member: rpc.Member, is_corrupt: bool) -> 
     if not member.clientURLs:
         return MemberState(member.ID, format_id(member.ID), problem="has never started")
     endpoint = member.clientURLs[0]
-    client = access.new_client([endpoint])
     problem = "has the alarm CORRUPT" if is_corrupt else ""
     try:
-        status = client.maintenance.status()
-        if not status.leader:
-            problem = "has no leader"
-        _read(client)
-    except EtcdError as error:
+        with access.new_client([endpoint]) as client:
+            status = client.maintenance.status()
+            if not status.leader:
+                problem = "has no leader"
+            _read(client)
+    except (EtcdError, AdminError) as error:
         return MemberState(member.ID, endpoint, problem=f"does not answer: {error}")
-    finally:
-        client.close()
     is_leader = status.leader == member.ID
     return MemberState(member.ID, endpoint, is_leader, status.dbSize, status.dbSizeInUse, problem)
 

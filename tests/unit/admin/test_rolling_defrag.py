@@ -37,7 +37,7 @@ def test_little_free_space_is_not_worth_it(text: str, is_reached: bool) -> None:
     assert parse_min_free(text).is_reached(member(1)) is is_reached
 
 
-@pytest.mark.parametrize("text", ["", "-1", "ten", "10 apples", "%"])
+@pytest.mark.parametrize("text", ["", "-1", "ten", "10 apples", "%", "200%"])
 def test_other_sizes_are_refused(text: str) -> None:
     with pytest.raises(ValueError, match="invalid size"):
         parse_min_free(text)

@@ -138,6 +138,14 @@ class Session:
                 raise Exit(BAD_CONNECTION, str(error)) from None
         return client
 
+    def member_client(self, endpoint: str, *, named: str | None = None) -> RpcClient:
+        """Return a client for one of several members. If that one takes no login, only its calls fail."""
+        cluster = self.client()
+        client = self._make_client(type(cluster), [endpoint], *self._credentials(), named=named)
+        if self.flags.boolean("cluster") or self.endpoints == [endpoint]:  # Given ones may be of several clusters.
+            client.borrow_token(cluster)
+        return client
+
     def make_async_client(self, endpoints: list[str] | None = None, *, is_quiet: bool = False) -> AsyncRpcClient:
         """Return a client for many calls at once; it authenticates at its first call. A quiet one logs no failures."""
         from etcdkit.client.rpc.aio import AsyncRpcClient

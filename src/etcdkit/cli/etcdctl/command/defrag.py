@@ -33,7 +33,7 @@ def run(session: Session) -> None:
     # All failures are logged as those of the first endpoint, because etcdctl uses one client for all.
     session.printer()
     for endpoint in endpoints:
-        client = session.new_client([endpoint], named=session.endpoints[0])
+        client = session.member_client(endpoint, named=session.endpoints[0])
         started = time.perf_counter_ns()
         try:
             client.maintenance.defragment()

@@ -33,7 +33,7 @@ def run_status(session: Session) -> None:
     found = []
     failed = False
     for endpoint in endpoints:
-        client = session.new_client([endpoint], named=session.endpoints[0])
+        client = session.member_client(endpoint, named=session.endpoints[0])
         try:
             found.append(EndpointStatus(endpoint, client.maintenance.status()))
         except EtcdError as error:
@@ -52,7 +52,7 @@ def run_hash_kv(session: Session) -> None:
     found = []
     last_error: EtcdError | None = None
     for endpoint in endpoints:
-        client = session.new_client([endpoint], named=session.endpoints[0])
+        client = session.member_client(endpoint, named=session.endpoints[0])
         try:
             found.append(EndpointHash(endpoint, client.maintenance.hash_kv(session.flags.integer("rev"))))
         except EtcdError as error:
@@ -76,7 +76,12 @@ def _check_all(session: Session, endpoints: Sequence[str]) -> list[EndpointHealt
 
 
 def _check(session: Session, endpoint: str) -> EndpointHealth:
-    client = session.new_client([endpoint], iso_time=False)
+    try:
+        client = session.new_client([endpoint], iso_time=False)
+    except Exit as failure:
+        if not isinstance(failure.__context__, EtcdError):  # A wrong flag, and no failed login.
+            raise
+        return EndpointHealth(endpoint, False, 0, str(failure))
     started = time.perf_counter_ns()
     error_text = ""
     try:

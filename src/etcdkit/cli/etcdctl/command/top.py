@@ -27,7 +27,7 @@ def run(session: Session) -> None:
     found: list[tuple[str, TopResponse]] = []
     endpoints = chosen_endpoints(session)
     for endpoint in endpoints:
-        client = session.new_client([endpoint])
+        client = session.member_client(endpoint)
         try:
             found.append((endpoint, client.call(TRAFFIC_TOP, request)))
         except EtcdError as error:
