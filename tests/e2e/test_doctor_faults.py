@@ -117,6 +117,10 @@ def test_a_member_that_is_down(cluster, fault):
     assert any(each["check"] == "members" and member.name in each["text"] for each in findings), findings
     if fault == "kill":
         assert {each["check"] for each in examine(cluster, leader, member, only("hashes"))} == {"not-checked"}
+        for command in ("endpoint status", "endpoint hashkv", "endpoint health", "top", "defrag"):
+            done = ctl(at(cluster, leader), *command.split(), "--cluster", "--command-timeout=2s")
+            assert done.returncode == 1 and leader.endpoint in done.stdout + done.stderr, done.stderr
+            assert re.search(f"Failed .*{member.endpoint}|{member.endpoint} is unhealthy", done.stderr), done.stderr
     follow_advice(cluster, findings)
     check_is_sound(cluster)
 
@@ -192,6 +196,8 @@ def test_a_member_whose_disk_was_wiped(cluster):
     subprocess.run(["rm", "-rf", member._data_directory], check=True)
     member.launch(describe(cluster.members), state="existing")
     found = report(at(cluster, leader), ["learners"], only("learners"), *QUICK)
+    report(at(cluster, leader), [], only("versions"))  # The learner serves no login, but takes a voter's token.
+    assert member.endpoint in ctl(at(cluster, leader), "endpoint", "status", "--cluster", PATIENT).stdout
     deadline = time.monotonic() + PATIENCE_SECONDS
     while mend(cluster, found["learners"], check=False) is None:  # The leader wants it even closer than doctor.
         assert time.monotonic() < deadline

@@ -100,7 +100,39 @@ def test_a_cluster_that_commits_nothing_has_no_working_voter():
 
 
 def test_a_flag_is_advised_as_a_variable_if_the_shell_has_that():
-    flags = EtcdctlFlags({"cacert": "/my ca", "user": "root", "key": ""}, {"endpoints": "ETCDCTL_ENDPOINTS"})
+    flags = EtcdctlFlags({"cacert": "/my ca", "user": "root", "key": ""}, {"ETCDCTL_ENDPOINTS"})
     assert (
         cluster(member(1), flags=flags).etcdctl() == "ETCDCTL_ENDPOINTS=m1:2379 etcdctl --cacert='/my ca' --user=root"
     )
+
+
+@pytest.mark.parametrize(
+    ("other", "is_found"),
+    [
+        ([(5, True), (5, True)], False),
+        ([(4, True), (6, True)], False),  # users change meanwhile
+        ([(5, False), (5, True)], False),
+        ([(4, True), (4, True)], True),
+        ([(6, True), (6, True)], True),
+        ([(5, False), (5, False)], True),
+    ],
+)
+def test_members_with_different_users(other, is_found):
+    facts = cluster(member(1), member(2))
+    facts.members[0].auth_states, facts.members[1].auth_states = [(5, True), (5, True)], other
+    assert [finding.is_critical for finding in CHECKS["hashes"](facts)] == [True] * is_found
+
+
+def test_a_full_cluster_without_one_voter_is_not_advised_a_rolling_defragmentation():
+    facts = cluster(member(1), member(2), member(3, leader=0))
+    facts.alarms = [rpc.AlarmMember(alarm=rpc.NOSPACE)]
+    [finding] = CHECKS["alarms"](facts)
+    etcdctl = "etcdctl --endpoints=m1:2379,m2:2379"
+    assert f"; {etcdctl} --command-timeout=1h defrag && {etcdctl} alarm disarm  #" in finding.command
+
+
+def test_a_missing_permission_is_not_advised_a_longer_timeout():
+    facts = cluster(member(1))
+    facts.note_unchecked("the hash of m1: etcdserver: permission denied", "hashes")
+    [finding] = check_is_complete(facts, [])
+    assert finding.command.startswith("etcdctl --endpoints=a:1 --user=root doctor")

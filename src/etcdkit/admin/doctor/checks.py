@@ -10,6 +10,7 @@ from typing import Final
 
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
+from etcdkit.base.errors import PermissionDenied, UserEmpty
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
 from etcdkit.pb import rpc_pb2 as rpc
@@ -154,6 +155,7 @@ def _lag(facts: ClusterFacts, each: MemberFacts) -> int:
 
 def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
     """Hashes are comparable between the same two revisions; revisions, between members that rest at the same entry."""
+    yield from _compare_users(facts)
     groups: dict[str, list[tuple[MemberFacts, int]]] = {}
     for each in facts.members:
         if each.hash is not None:
@@ -173,6 +175,19 @@ def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
         return
 
 
+def _compare_users(facts: ClusterFacts) -> Iterator[Finding]:
+    """The state only grows. So even while users change, no second reading is below a first one of another member."""
+    if read := [each for each in facts.members if len(each.auth_states) == 2]:
+        ahead, behind = max(read, key=lambda it: it.auth_states[0]), min(read, key=lambda it: it.auth_states[1])
+        if ahead.auth_states[0] > behind.auth_states[1]:
+            shown = ", ".join(
+                f"{it.name}: {it.auth_states[1][0]}{'' if it.auth_states[1][1] else ' off'}" for it in read
+            )
+            lists = "; ".join(f"{facts.etcdctl(each.endpoint)} user list" for each in (ahead, behind))
+            text = f"The members have different users, roles or passwords (auth revisions: {shown})."
+            yield Finding(text, f"{lists}  # and `role list`; keep the right side, and replace the other members", True)
+
+
 def _is_at_rest(first: rpc.StatusResponse, later: rpc.StatusResponse) -> bool:
     indexes = {first.raftIndex, first.raftAppliedIndex, later.raftIndex, later.raftAppliedIndex}
     return len(indexes) == 1 and first.header.revision == later.header.revision
@@ -182,6 +197,9 @@ def check_alarms(facts: ClusterFacts) -> Iterator[Finding]:
     raised, etcdctl = {alarm.alarm for alarm in facts.alarms or ()}, facts.etcdctl()
     if rpc.NOSPACE in raised:
         command = f"{etcdctl} defrag --cluster --rolling --disarm"
+        if facts.working_voters < len(facts.voters):  # --rolling would refuse. `alarm disarm` ends CORRUPT, too.
+            disarm = "" if rpc.CORRUPT in raised else f" && {etcdctl} alarm disarm"
+            command = f"{facts.etcdctl(timeout='1h')} defrag{disarm}  # and defragment the others when they are back"
         revision = max(each.status.header.revision for each in facts.members if each.status is not None)
         # A second compaction at the same revision is an error. A large store takes longer than the usual timeout.
         if all(each.metric("etcd_debugging_mvcc_compact_revision") != revision for each in facts.members):
@@ -329,9 +347,8 @@ def check_is_complete(facts: ClusterFacts, found: list[Finding]) -> Iterator[Fin
         unchecked |= dict(_list_unseen(facts))
     for what, checks in sorted(unchecked.items()):
         if checks:
-            command = (
-                f"{facts.etcdctl(*facts.endpoints, timeout='1m')} doctor  # or accept it: --skip={','.join(checks)}"
-            )
+            cure = {"user": "root"} if what.endswith((PermissionDenied.text, UserEmpty.text)) else {"timeout": "1m"}
+            command = f"{facts.etcdctl(*facts.endpoints, **cure)} doctor  # or accept it: --skip={','.join(checks)}"
             yield Finding(f"Could not check {what}.", command)
 
 

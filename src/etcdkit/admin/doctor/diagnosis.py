@@ -10,6 +10,7 @@ Rules
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from collections.abc import Collection
 from dataclasses import dataclass, replace
@@ -41,7 +42,8 @@ def diagnose(client: Client, *, skip: Collection[str] = ()) -> Diagnosis:
         "user": given.user.decode(errors="surrogateescape"),
         "insecure-skip-tls-verify": "true" * given.is_insecure,
     }
-    return examine(ClientAccess(client), EtcdctlFlags(flags), skip)
+    names = skip.split(",") if skip and isinstance(skip, str) else skip
+    return examine(ClientAccess(client), EtcdctlFlags(flags, set(os.environ)), names)
 
 
 def examine(access: ClusterAccess, flags: EtcdctlFlags, skip: Collection[str]) -> Diagnosis:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -25,8 +25,8 @@ class EtcdctlFlags(NamedTuple):
     """The flags with which etcdctl reaches the cluster, without endpoints and secrets. Empty ones are left out."""
 
     values: Mapping[str, str]
-    # By flag, the variables that the operator's shell has. etcdctl refuses a flag beside its variable.
-    variables: Mapping[str, str] = {}
+    # The names of the variables that the operator's shell has. etcdctl refuses a flag beside its variable.
+    variables: Collection[str] = ()
 
 
 class Hash(NamedTuple):
@@ -51,6 +51,7 @@ class MemberFacts:
     metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # by name, then by the value of the last label
     first_metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # of the beginning of the survey
     hash: Hash | None = None
+    auth_states: list[tuple[int, bool]] = field(default_factory=list)  # auth revision, and whether it is on; read twice
     has_retention_flag: bool = False  # its command line turns automatic compaction on
     clock_offset: tuple[float, float] | None = None  # the least and the most by which its clock is ahead of ours
     expiries: dict[str, int] = field(default_factory=dict)  # Unix seconds, by where the certificate is
@@ -119,16 +120,17 @@ class ClusterFacts:
         if wanted := self.wants(*checks):
             self.unchecked[what] = wanted
 
-    def etcdctl(self, *endpoints: str, timeout: str = "") -> str:
+    def etcdctl(self, *endpoints: str, timeout: str = "", user: str = "") -> str:
         """Return the beginning of a command for this cluster; by default for the voters that work."""
         chosen = endpoints or [each.endpoint for each in self.voters if each.works] or self.endpoints
         values = {"endpoints": ",".join(chosen), **self.flags.values, "command-timeout": timeout}
+        values |= {"user": user} if user else {}
         words = ["etcdctl"]
         for name, value in values.items():
             if value:
                 text = shlex.quote(os.path.abspath(value) if name in ("cacert", "cert", "key") else value)
-                if name in self.flags.variables:
-                    words.insert(0, f"{self.flags.variables[name]}={text}")
+                if (variable := f"ETCDCTL_{name.upper().replace('-', '_')}") in self.flags.variables:
+                    words.insert(0, f"{variable}={text}")
                 else:
                     words.append(f"--{name}={text}")
         return " ".join(words)

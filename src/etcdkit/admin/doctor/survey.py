@@ -1,6 +1,6 @@
 """Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
-    member list > status, metrics and ports of each member > hashes > status > requests through the log > metrics
+    member list > status, metrics and ports of each member > hashes > status > requests through the log > users > metrics
 
 What cannot be read is noted with the checks that need it.
 """
@@ -21,11 +21,13 @@ from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
 from etcdkit.base.errors import AuthFailed, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.base.ids import format_id
+from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
 
 ResponseT = TypeVar("ResponseT")
+Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.AuthStatusResponse
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 # So many requests go through the log of each voter, so that an idle one has recent syncs, too.
@@ -56,6 +58,8 @@ class Survey:
                 await asyncio.gather(*map(self._read_later_status, answering))
             if facts.wants("commits", "quorum", "alarms", "syncs"):
                 await asyncio.gather(*map(self._commit, facts.voters))
+            if facts.wants("hashes"):
+                await self._read_auth_states()
             if facts.wants("syncs", "leader-changes"):
                 await asyncio.gather(*(self._read_metrics(each) for each in facts.members if each.metrics))
         finally:
@@ -91,6 +95,8 @@ class Survey:
         facts.cluster_id = newest.header.cluster_id
         facts.members = [MemberFacts(member=member, endpoint=known.get(member.ID, "")) for member in members]
         facts.member_lists = {each: sorted(member.ID for member in found.members) for each, found in lists.items()}
+        for url in (url for member in members if member.isLearner for url in member.clientURLs):
+            self._client(url).borrow_token(self._client(known[newest.header.member_id]))
         advertised = {Endpoint(url).address for member in members for url in member.clientURLs}
         for each, error in errors.items():
             if Endpoint(each).address not in advertised:
@@ -126,7 +132,7 @@ class Survey:
         if not each.endpoint or await self._read_status(each, [each.endpoint]):
             await self._read_status(each, list(each.member.clientURLs))
         reads = []
-        # Metrics have no cluster id. Without a status they tell whether the member runs: a learner takes no logins.
+        # Metrics have no cluster id. Without a status they tell whether the member runs: a login needs a quorum.
         if each.endpoint and not each.other_cluster and (each.status is None or facts.wants(*METRIC_CHECKS)):
             reads.append(self._read_metrics(each))
         if facts.wants("certificates"):
@@ -154,9 +160,7 @@ class Survey:
                     each.other_cluster = found.header.cluster_id
         return not all(isinstance(found, EtcdError) for found in results)
 
-    def _describe_failure(
-        self, each: MemberFacts, found: rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | EtcdError
-    ) -> str:
+    def _describe_failure(self, each: MemberFacts, found: Answer | EtcdError) -> str:
         """Return why this is no answer of the member; nothing if it is one."""
         if isinstance(found, EtcdError):
             return str(found)
@@ -241,6 +245,20 @@ class Survey:
         if last := revision or found.hash_revision or unchanged:
             each.hash = Hash(found.compact_revision, last, found.hash)
         return True
+
+    async def _read_auth_states(self) -> None:
+        """Ask all voters, and then all again. The request goes through the log, where etcd 3.4 would not know it."""
+        asked = [each for each in self._facts.voters if each.status is not None and each.works]
+        if len(asked) > 1 and not any(it.status and it.status.version.startswith("3.4.") for it in self._facts.members):
+            await asyncio.gather(*map(self._read_auth_state, asked))
+            await asyncio.gather(*(self._read_auth_state(each) for each in asked if each.auth_states))
+
+    async def _read_auth_state(self, each: MemberFacts) -> None:
+        found = await _attempt(self._client(each.endpoint).call(method.AUTH_STATUS, rpc.AuthStatusRequest()))
+        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
+            self._facts.note_unchecked(f"the users of {each.name}: {failure}", "hashes")
+        else:
+            each.auth_states.append((found.authRevision, found.enabled))
 
     async def _read_later_status(self, each: MemberFacts) -> None:
         found = await _attempt(self._client(each.endpoint).maintenance.status())

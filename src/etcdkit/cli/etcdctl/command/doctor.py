@@ -9,7 +9,7 @@ from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
 from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
 from etcdkit.admin.doctor.facts import EtcdctlFlags
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
-from etcdkit.cli.etcdctl.session import Session, variable_of
+from etcdkit.cli.etcdctl.session import Session
 
 # The exit codes that monitoring systems expect of a check.
 WARNING: Final = 1
@@ -41,8 +41,7 @@ def _read_flags(session: Session) -> EtcdctlFlags:
     if flags.string("discovery-srv") and not flags.boolean("insecure-discovery"):  # The certificates have that name.
         values |= {name: flags.string(name) for name in ("discovery-srv", "discovery-srv-name")}
         values["insecure-discovery"] = "false"
-    names = (*values, "endpoints", "command-timeout")
-    return EtcdctlFlags(values, {name: variable_of(name) for name in names if variable_of(name) in session.environment})
+    return EtcdctlFlags(values, set(session.environment))
 
 
 def _severity(finding: Finding) -> str:
