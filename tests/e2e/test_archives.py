@@ -22,7 +22,7 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
-from tests.e2e.archives.run import read_keys
+from tests.e2e.archives.run import read_database
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.admin.backup.test_metrics import values_of
 
@@ -80,7 +80,8 @@ def restore(folder, *words):
     data_dir = folder.with_name(f"data-{time.monotonic_ns()}")
     run(["snapshot", "restore", str(folder), f"--data-dir={data_dir}", *words])
     assert [path.name for path in data_dir.iterdir()] == ["member"]
-    return {name.decode(): key.value.decode() for name, key in read_keys(data_dir / "member/snap/db").items()}
+    keys, _ = read_database(data_dir / "member/snap/db")
+    return {name.decode(): key.value.decode() for name, key in keys.items()}
 
 
 def wait_until(condition):
@@ -140,7 +141,7 @@ def test_the_service_saves_the_last_writes_and_makes_no_hasty_archive(server, st
     wait_until(lambda: "The next archive is full: revision 2" in service.printed)
     service.signal(signal.SIGTERM)
 
-    assert service.wait() == 0
+    assert service.wait() == 1 and "may be in no archive" in service.printed
     assert [archive.is_full for archive in list_archives(folder)] == [True, False]
     assert restore(folder, "--history=1") == {"key": "precious"}
 
@@ -157,6 +158,49 @@ def test_a_stopped_service_covers_all_before_the_signal(server, start, tmp_path,
 
     assert restore(folder, f"--at={moment}") == {"key": "precious"}
     assert "Warning" not in capfd.readouterr().err
+
+
+def test_a_service_that_is_stopped_without_a_member_fails(server, start, tmp_path):
+    service = start(tmp_path / "archives", "--incremental", "--every=1h", "--dial-timeout=200ms")
+    wait_until(lambda: "saved" in service.printed)
+    server.kill()
+    service.signal(signal.SIGTERM)
+    assert service.wait() == 1 and "may be in no archive" in service.printed
+
+
+def test_the_archiver_waits_for_the_limits_of_a_member(tmp_path):
+    """The second page of its comparison is refused for longer than its timeout."""
+    with EtcdServer(flags=["--client-limit-bytes=300000"]) as server:
+        with server.target.rpc_client(command_timeout=PATIENCE_SECONDS) as client:
+            client.kv.put(b"large", b"x" * 1_100_000)
+            client.kv.put(b"next page", b"")
+        save(server, tmp_path, "--incremental")
+        revision = put(server, "key=value")
+        save(server, tmp_path, "--incremental", "--command-timeout=2s")
+    assert list_archives(tmp_path)[-1][1:3] == (3, revision)
+
+
+def test_missing_files_are_noticed(server, tmp_path, capfd):
+    folder = tmp_path / "archives"
+    for number in range(4):
+        put(server, f"key={number}")
+        save(server, folder, "--incremental")
+    names = [archive.path.name for archive in list_archives(folder)]
+
+    for at, text in ((0, "full archive of history 1 is"), (1, "revisions 3 to 3 are"), (3, f"{names[3]} is")):
+        copy = shutil.copytree(folder, tmp_path / f"without-{at}", ignore=shutil.ignore_patterns(names[at]))
+        with pytest.raises(Exit, match=f"{text} missing"):
+            run(["snapshot", "verify", str(copy)])
+        run(["snapshot", "ls", str(copy)])
+        assert f"{text} missing" in capfd.readouterr().err
+    assert restore(copy, "--revision=0") == {"key": "2"}
+    assert f"{names[3]} is missing" in capfd.readouterr().err
+
+    save(server, folder, "--keep=2")
+    (folder / names[0]).unlink()  # as if retention was interrupted
+    assert run(["snapshot", "verify", str(folder)]) == 0
+    save(server, folder, "--keep=1")
+    assert run(["snapshot", "verify", str(folder)]) == 0
 
 
 def test_the_service_replaces_a_full_archive_that_was_deleted(server, start, tmp_path):
@@ -283,6 +327,7 @@ def test_the_service_changes_to_a_member_that_answers(tmp_path):
 
 def test_folders_of_the_release_are_read(released, capfd):
     assert [len(history.archives) for history in read_histories(released / "restored")] == [2, 2]
+    assert run(["snapshot", "verify", *(str(released / name) for name in ("plain", "empty", "restored", "mixed"))]) == 0
     assert restore(released / "empty", "--revision=1") == {}
     assert restore(released / "restored", "--revision=4", "--history=1") == {"config": "bad", "lock": "x"}
     assert restore(released / "restored", "--revision=8")["config"] == "good"

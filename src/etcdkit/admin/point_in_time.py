@@ -30,7 +30,7 @@ from etcdkit.admin.archive.history import (
 )
 from etcdkit.admin.archive.key_state import read_fingerprints, read_state
 from etcdkit.admin.archive.leases import ENDED_LEASE_SECONDS
-from etcdkit.admin.archive.lineage import read_compact_revision, read_histories
+from etcdkit.admin.archive.lineage import list_lost_ends, read_compact_revision, read_histories
 from etcdkit.admin.archive.overview import describe_history
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
@@ -120,6 +120,9 @@ def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> RestorePoi
         point = _choose_by_time(allowed, histories, round(wanted.at.timestamp() * 1000), log)
     else:
         point = _choose_by_revision(allowed, histories, wanted.revision, log)
+    if wanted.at is None and not wanted.revision:
+        for text in list_lost_ends(folder, point.history, is_newest=point.history is histories[-1]):
+            log.warn(f"this may not be the last revision that was saved. {text}")
     if len(histories) > 1:
         log.info(f"It is from {describe_history(point.history, histories)}")
     return point

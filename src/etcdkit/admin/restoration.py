@@ -56,6 +56,8 @@ def restore(
 ) -> None:
     """Make a data directory of a snapshot, a stopped member, or a `point` in a folder of archives. Raise AdminError."""
     source, data_dir = str(source), str(data_dir)
+    if not data_dir:
+        raise ValueError("data_dir must not be empty")
     if point is None:
         check_is_whole(source)
     check_not_left_behind(source)

@@ -268,7 +268,7 @@ class Run:
             self.save()
             return
         self.service.signal(self.chance.choice([signal.SIGKILL, signal.SIGTERM]))
-        assert self.service.wait() <= 0 or "too large" in self.service.printed.lower()
+        assert self.service.wait() <= 0 or re.search("too large|may be in no archive", self.service.printed.lower())
         self.check_rate()
         self.story.append(self.service.printed)
         self.service = None

@@ -47,12 +47,14 @@ def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
         assert admin.save_archives(client, folder, admin.BackupSettings(incremental=True))[-1].revision == revision
 
         assert [(row.name, row.keys) for row in admin.usage(client).rows] == [(b"shop/", 2)]
-        assert list(admin.defragment(client)) == [f"https://{server.endpoint}"]
-        found = admin.diagnose(client, skip=["syncs", "certificates"])
+        assert list(admin.defragment(client, min_free=0)) == [f"https://{server.endpoint}"]
+        found = admin.diagnose(client, skip="syncs,certificates")
         assert [finding.check for finding in found.findings] == ["quorum"]
 
     admin.restore(folder, tmp_path / "data", point=admin.PointInTime())
     assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"shop/name", b"shop/price"]
     with pytest.raises(admin.AdminError, match="not in the archives"):
         admin.restore(folder, tmp_path / "other", point=admin.PointInTime(revision=revision + 1))
+    with pytest.raises(ValueError, match="must not be empty"):
+        admin.restore(folder, "", point=admin.PointInTime())
     assert capfd.readouterr() == ("", "") and signal.getsignal(signal.SIGTERM) == handler

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.admin.archive.folder import Archive, list_archives
+from etcdkit.admin.archive.folder import Archive, list_archives, parse_name
 from etcdkit.admin.archive.history import History, NotArchived, last_revision, plan_restore
 from etcdkit.admin.archive.key_state import KeyState, read_meta, read_state
 from etcdkit.admin.archive.verify import ArchiveDamaged, compact_revision_of
@@ -83,6 +83,16 @@ def format_index(histories: Sequence[History]) -> str:
         for history in histories
         for archive in history.archives
     )
+
+
+def list_lost_ends(folder: Path, history: History, *, is_newest: bool) -> list[str]:
+    """Return a sentence for each archive that the index has after the end of a history. Retention removes none such."""
+    return [
+        f"{name} is missing: {INDEX_NAME} lists it after the last archive of history {history.number}"
+        for name, number in _read_index(folder)[0].items()
+        if name > history.archives[-1].path.name and (is_newest or number == history.number)
+        if parse_name(Path(name)) and not (folder / name).exists()
+    ]
 
 
 def _read_index(folder: Path) -> tuple[dict[str, int], set[str]]:

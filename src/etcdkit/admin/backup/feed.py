@@ -15,6 +15,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.errors import client_error
 from etcdkit.client.rpc.request import watch_request
+from etcdkit.client.rpc.retry import LIMITED_SECONDS_MAX
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A read with this timeout takes only what has arrived already.
@@ -28,6 +29,7 @@ class Feed:
         """Start the watch. Raise EtcdError."""
         assert len(client.endpoints) == 1
         self.client = client
+        client.limited_seconds = LIMITED_SECONDS_MAX  # A new connection would have to read all keys again.
         self._arrived: deque[bytes] = deque()
         self._failure: EtcdError | None = None
         request = rpc.WatchRequest(create_request=watch_request(b"", prefix=True, start_revision=after + 1))

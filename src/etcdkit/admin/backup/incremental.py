@@ -43,6 +43,7 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.records import encode_lease_id
 
 PART: Final = "incremental"
+UNSAVED: Final = "stopped, and the last writes may be in no archive"
 
 
 class _Download(NamedTuple):
@@ -93,8 +94,9 @@ class IncrementalSaver:
             try:
                 found = self._resume()
                 broken = self._follow(found) if isinstance(found, Follower) else found
-                if broken is None or not self._maybe_begin_again(broken):
+                if broken is None:
                     return
+                self._begin_again(broken)
             except AdminError as failure:
                 if self._is_stopping():
                     raise
@@ -151,6 +153,8 @@ class IncrementalSaver:
         try:
             self._save(follower, changes())
         except _Disconnected as failure:
+            if is_last:
+                raise AdminError(f"{UNSAVED}: {failure}") from None
             self._saver.log.error(str(failure))
         return is_last
 
@@ -175,14 +179,13 @@ class IncrementalSaver:
             if follower.failure:
                 raise _Disconnected(follower.failure)
 
-    def _maybe_begin_again(self, broken: Break) -> bool:
-        """Make the full archive that the next incremental ones need, unless it is stopped first. Raise AdminError."""
+    def _begin_again(self, broken: Break) -> None:
+        """Make the full archive that the next incremental ones need. Raise AdminError, also if it is stopped first."""
         self._saver.log.info(f"The next archive is full: {broken.reason}")
         self._saver.pause(self._seconds_until_next_full(), self._is_stopping)
         if self._is_stopping():
-            return False
+            raise AdminError(f"{UNSAVED}: {broken.reason}")
         self._saver.save_full(ends_history=broken.ends_history)
-        return True
 
     def _tend_full(self, follower: Follower, is_due: bool) -> None:
         """Begin a regular full archive if it is due, or name it if it is complete."""

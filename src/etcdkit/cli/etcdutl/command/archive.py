@@ -13,10 +13,10 @@ from itertools import islice
 from pathlib import Path
 
 from etcdkit.admin.archive.contents import Contents, NoSuchRevision
-from etcdkit.admin.archive.folder import list_archives
+from etcdkit.admin.archive.history import History
 from etcdkit.admin.archive.kubernetes import readable_value
 from etcdkit.admin.archive.lineage import list_histories
-from etcdkit.admin.archive.overview import list_folder
+from etcdkit.admin.archive.overview import list_folder, list_gaps
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
@@ -31,36 +31,37 @@ def run_verify(session: OfflineSession) -> None:
         raise Exit(BAD_ARGS, "snapshot verify requires at least one argument")
     form = _check_format(session, "simple", "json")
     failures = 0
-    names = [name for word in session.words for name in _list_files(word)]
+    names, gaps = [], []
+    for word in session.words:
+        if os.path.isdir(word):  # A folder stands for its archives.
+            histories = _read_folder(Path(word))
+            names += [str(archive.path) for history in histories for archive in history.archives]
+            gaps += [f"{word}: {gap}" for gap in list_gaps(histories)]
+        else:
+            names.append(word)
     for name in names:
         try:
             summary = verify_archive(Path(name), check_hash=not session.flags.boolean("skip-hash-check"))
         except ArchiveDamaged as error:
-            print_error(f"{name} is damaged: {error}\n")
+            print_error(safe_text(f"{name} is damaged: {error}") + "\n")
             failures += 1
         else:
             print(json.dumps({"file": name, **asdict(summary)}) if form == "json" else _describe(name, summary))
-    if failures:
-        raise Exit(ERROR, f"{failures} of {len(names)} files are damaged")
+    problems = [f"{failures} of {len(names)} files are damaged"] * bool(failures) + gaps
+    if problems:
+        raise Exit(ERROR, "\n".join(map(safe_text, problems)))
 
 
-def _list_files(name: str) -> list[str]:
-    """A folder stands for its archives."""
-    if not os.path.isdir(name):
-        return [name]
-    try:
-        archives = list_archives(Path(name))
-    except OSError as error:
-        raise Exit(ERROR, f"{name}: {(error.strerror or '').lower()}") from None
-    if not archives:
-        raise Exit(ERROR, f"{name} has no archives of `etcdctl snapshot save --keep`")
-    return [str(archive.path) for archive in archives]
+def _read_folder(folder: Path) -> list[History]:
+    if histories := list_histories(folder):
+        return histories
+    raise Exit(ERROR, safe_text(f"{folder} has no archives of `etcdctl snapshot save --keep`"))
 
 
 def _describe(name: str, summary: ArchiveSummary) -> str:
     return "\n".join(
         [
-            f"{name} is sound: {human_bytes(summary.bytes_total)}, revision {summary.revision}, "
+            f"{safe_text(name)} is sound: {human_bytes(summary.bytes_total)}, revision {summary.revision}, "
             f"compacted at {summary.compact_revision}",
             f"  {summary.keys} keys with {summary.revisions} changes, {summary.leases} leases, {summary.users} users, "
             f"{summary.roles} roles, {summary.members} members",
@@ -88,10 +89,9 @@ def run_list(session: OfflineSession) -> None:
 def _list_histories(session: OfflineSession, folder: Path) -> None:
     if len(session.words) > 1 or session.flags.is_given("revision"):
         raise Exit(BAD_ARGS, "a prefix and --revision need one archive, and this is a folder")
-    histories = list_histories(folder)
-    if not histories:
-        raise Exit(ERROR, f"{folder} has no archives of `etcdctl snapshot save --keep`")
+    histories = _read_folder(folder)
     print("\n".join(list_folder(histories, with_archives=session.flags.boolean("long"))))
+    print_error("".join(f"Warning: {gap}\n" for gap in list_gaps(histories)))
 
 
 def run_get(session: OfflineSession) -> None:
@@ -158,4 +158,4 @@ def _reported(path: str) -> Iterator[None]:
     try:
         yield
     except (ArchiveDamaged, NoSuchRevision, StorageError) as error:
-        raise Exit(ERROR, f"{path}: {error}") from None
+        raise Exit(ERROR, safe_text(f"{path}: {error}")) from None
