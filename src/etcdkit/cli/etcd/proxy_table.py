@@ -36,8 +36,9 @@ GRPC_PROXY_FLAGS: Final = (
     CommandFlag("client-crl-file", STRING, "", "proxy client certificate revocation list file."),
     CommandFlag("data-dir", STRING, "default.proxy", "Data directory for persistent data"),
     CommandFlag("debug", BOOL, "false", "Enable debug-level logging for grpc-proxy."),
+    # etcd's default is 0, with which the watches at a member that hangs stay silent.
     CommandFlag(
-        "dial-keepalive-time", DURATION, "0s", "keepalive time for client(grpc-proxy) connections (default 0, disable)."
+        "dial-keepalive-time", DURATION, "10s", "keepalive time for client(grpc-proxy) connections (0 to disable)."
     ),
     CommandFlag(
         "dial-keepalive-timeout", DURATION, "20s", "keepalive timeout for client(grpc-proxy) connections (default 20s)."

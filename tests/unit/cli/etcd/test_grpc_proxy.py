@@ -23,6 +23,13 @@ def test_defaults() -> None:
     assert settings.self_signed is None
 
 
+def test_members_are_pinged_unless_that_is_turned_off() -> None:
+    pings = read("").member_limits.keepalive
+
+    assert pings is not None and (pings.seconds, pings.timeout_seconds) == (10, 20)
+    assert read("--dial-keepalive-time=0").member_limits.keepalive is None
+
+
 def test_auto_tls_is_for_the_host_that_is_listened_on() -> None:
     own = read("--auto-tls --listen-addr=[::1]:1 --data-dir=d").self_signed
 
