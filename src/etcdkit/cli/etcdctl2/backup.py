@@ -10,7 +10,7 @@ Rules
     so without those changes they would have other results.
   * All entries count as committed in the copy. The commit index on disk may be older than what clients were told, so
     every acknowledged entry is kept, and possibly one whose result is unknown.
-  * The WAL is written last: an interrupted copy is not a valid data directory.
+  * The WAL is written last: an interrupted copy is not a valid data directory. A failed one removes its files.
 
 Upstream: etcdctl/ctlv2/command/backup_command.go; the first rule is that of 3.5's etcdutl.
 """
@@ -19,9 +19,11 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -87,7 +89,7 @@ def make_empty_folder(path: str) -> None:
 def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> None:
     """Write the copy; `on_ignored` gets each entry that is left out. Raise StorageError or OSError.
 
-    If the database is copied, too, no member may have it open. Otherwise the member may run.
+    `target.snap` must be empty. If the database is copied, too, no member may have it open; otherwise one may run.
     """
     original = find_snapshot(source.data_dir, [(each.term, each.index) for each in valid_snapshot_entries(source.wal)])
     contents = read_contents(source.wal, WalSnapshot(original.index, original.term))
@@ -95,15 +97,18 @@ def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Ca
     last = entries[-1] if entries else Entry(original.term, original.index)
     snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
-    if not snapshot.is_empty():
-        Snapshotter(target.snap).save(snapshot)
-    if with_v3:
-        _copy_database(source, Path(target.db), snapshot)
-    else:
-        _write_empty_database(Path(target.db), last)
-    files.sync_directory(target.snap)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
-    _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
+    with ExitStack() as made:
+        made.callback(shutil.rmtree, target.snap, ignore_errors=True)
+        if not snapshot.is_empty():
+            Snapshotter(target.snap).save(snapshot)
+        if with_v3:
+            _copy_database(source, Path(target.db), snapshot)
+        else:
+            _write_empty_database(Path(target.db), last)
+        files.sync_directory(target.snap)
+        _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
+        made.pop_all()
 
 
 def _make_snapshot(
@@ -200,5 +205,8 @@ def _write_log(directory: str, start: WalSnapshot, entries: list[Entry], hard_st
         if start.index:
             wal.persist(wal.encode_snapshot(start))
         wal.persist(wal.encode(entries, hard_state))
+    except BaseException:
+        shutil.rmtree(directory, ignore_errors=True)
+        raise
     finally:
         wal.close()

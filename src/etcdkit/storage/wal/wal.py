@@ -384,6 +384,7 @@ def _create_directory(directory: str, name: SegmentName, head: bytes, segment_by
             files.sync_directory(os.path.dirname(directory))
         except BaseException:
             os.close(fd)
+            shutil.rmtree(temporary, ignore_errors=True)
             raise
     return fd
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import resource
 from pathlib import Path
 
 import pytest
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.cli.etcdctl2.backup import Places, copy_member
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL
@@ -67,3 +69,18 @@ def test_the_keys_of_api_3_come_along_when_asked_for_but_no_members(tmp_path: Pa
 def test_a_copy_without_them_has_applied_everything(tmp_path: Path) -> None:
     target, _ = copy(tmp_path, with_v3=False)
     assert items(target.db) == {b"meta": [b"consistent_index", b"term"]}
+
+
+def test_a_copy_without_room_leaves_no_file(tmp_path: Path) -> None:
+    write_member(tmp_path / "data")
+    source, target = Places(str(tmp_path / "data"), ""), Places(str(tmp_path / "copy"), "")
+    Path(target.snap).mkdir(parents=True)
+    limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+    with pytest.raises(StorageError, match="(?i)file too large"):
+        resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, limits[1]))  # enough for all but the log
+        try:
+            copy_member(source, target, with_v3=True, on_ignored=lambda entry: None)
+        finally:
+            resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+
+    assert list((tmp_path / "copy/member").iterdir()) == []
