@@ -318,7 +318,7 @@ class Newcomer:
         """Return the version with which this member joins."""
         behavior = await choose_version([helper], 0, self._settings.behave_as, self._log, self._ask)
         if behavior is None:
-            raise MustWait(f"{_show(helper)} reports no cluster version that this member can join; see --behave-as")
+            raise MustWait(f"{_show(helper)} reports no version to join, as in a downgrade; see the warning before")
         return behavior.cluster_version
 
 
