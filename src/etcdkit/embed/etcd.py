@@ -105,7 +105,8 @@ class Etcd:
             lock_memory(log)
         identity = await self._find_identity(tls)
         server = self._server = open_server(config, log, self._loop, identity, tls)
-        give_up_ticket(TicketFile(config.member_path))
+        tickets = TicketFile(config.member_path)
+        give_up_ticket(tickets, server.cluster_id if config.auto_join or tickets.load().cluster_id else 0)
         if server.settings.entries_per_snapshot != config.entries_per_snapshot:  # logged before `auto` was settled
             log_info(log, "using the default of this version", snapshot_count=server.settings.entries_per_snapshot)
         config = self.config = replace(config, behave_as=server.settings.behave_as)

@@ -6,9 +6,12 @@ import logging
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
+from typing import Final
 
+from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import LogRefused
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
+from etcdkit.embed.auto_join.tickets import FILE_NAME
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
@@ -20,6 +23,8 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.bolt.import_bolt import import_bolt, open_or_import
 from etcdkit.storage.rescue_command import rescue_hint
+
+MIXED_ADVICE: Final = "they do not belong together. Check --data-dir, --wal-dir and their volumes first"
 
 
 def open_backend(
@@ -50,6 +55,22 @@ def open_backend(
     log_info(log, "opened backend db", path=str(folders.member / "store"), took=Duration(time.perf_counter() - started))
     maybe_defragment(backend, config.bootstrap_defrag_threshold_megabytes, log)
     return backend
+
+
+def check_same_cluster(recovered: Recovered, cluster_id: int) -> None:
+    """Raise LogRefused if the data directory knows its cluster (else `cluster_id` is 0), and the log is of another."""
+    if cluster_id not in (0, recovered.cluster_id):
+        raise LogRefused(
+            f"the data directory is of cluster {format_id(cluster_id)} (member/{FILE_NAME}), "
+            f"but the log is of cluster {format_id(recovered.cluster_id)}: {MIXED_ADVICE}"
+        )
+
+
+def check_same_history(recovered: Recovered, backend: Backend) -> None:
+    """Raise LogRefused if the store's last entry is not the log's entry of that index. Old stores have no term."""
+    index, term = backend.consistent_index, backend.term
+    if term and any(entry.index == index and entry.term != term for entry in recovered.entries):
+        raise LogRefused(f"the store has applied entry {index} of term {term}, which the log lacks: {MIXED_ADVICE}")
 
 
 def with_way_out(error: LogRefused, folders: Folders) -> LogRefused:

@@ -17,7 +17,14 @@ from contextlib import ExitStack
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused
-from etcdkit.embed.member_files import check_v2_content, check_v2_flags, open_backend, with_way_out
+from etcdkit.embed.member_files import (
+    check_same_cluster,
+    check_same_history,
+    check_v2_content,
+    check_v2_flags,
+    open_backend,
+    with_way_out,
+)
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
@@ -109,12 +116,15 @@ def open_files(
         if recovered.is_new:
             opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
         opened.callback(recovered.wal.close)
+        check_same_cluster(recovered, identity.cluster_id)
         had_store = has_store(folders.member)
         backend = open_backend(config, folders, recovered, log, wake)
         if not had_store:
             opened.callback(shutil.rmtree, folders.member / "store", ignore_errors=True)
         opened.callback(backend.close)
         check_backend(recovered, backend)
+        if had_store:  # etcd 3.4 and etcd's `backup` may leave another term in a bbolt file
+            check_same_history(recovered, backend)
         config = settle_version(config, recovered, backend)
         if not config.behavior.has_v2_api:
             check_v2_flags(config)

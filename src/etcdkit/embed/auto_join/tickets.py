@@ -29,7 +29,7 @@ class Tickets:
     own: str = ""  # empty once this member has data
     founders: tuple[str, ...] = ()  # of all listed members at the founding; empty if this member joined later
     version: str = ""  # with which it joined: a crash may come before its store knows the cluster's version
-    cluster_id: int = 0  # of the founding: a crash may come before the log has its first entries
+    cluster_id: int = 0  # of the founding, before the log has it; later that of the log, which may be on another disk
     former_cluster: str = ""  # why this founder must not serve; see former_cluster.py
 
 
@@ -81,8 +81,8 @@ class TicketFile:
                 os.close(descriptor)
 
 
-def give_up_ticket(store: TicketStore) -> None:
-    """The member has a log now. If it loses that, its ticket must prove nothing."""
+def give_up_ticket(store: TicketStore, cluster_id: int = 0) -> None:
+    """The member has a log now, of `cluster_id` if that is given. If it loses that, its ticket must prove nothing."""
     tickets = store.load()
-    if tickets.own:
-        store.save(replace(tickets, own=""))
+    if (settled := replace(tickets, own="", cluster_id=cluster_id or tickets.cluster_id)) != tickets:
+        store.save(settled)

@@ -247,6 +247,12 @@ def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, uns
         of_store = find_snapshot_in_store(DataDir(folders.member.parent))
         if of_store is not None and of_store.index >= recorded[-1].index:
             start, snapshot = recorded[-1], of_store
+    # A restore records a snapshot in term 1. Its log begins at index 1, too, but lacks all that was restored.
+    if snapshot.is_empty() and any(each.term == 1 for each in recorded):
+        raise LogRefused(
+            f"{folders.wal} is the log of a restored member, but {folders.snap} has no snapshot of it. "
+            "Check --data-dir first; go on only if the data is lost, and then move the log away, too"
+        )
     v2store = V2Store()
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
