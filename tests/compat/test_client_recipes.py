@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import logging
+import os
+import pickle
 import socket
 import threading
 
@@ -402,6 +404,29 @@ def test_an_update_whose_time_is_over_sends_no_write(other, monkeypatch):
     with pytest.raises(Conflict, match="timeout"):
         other.update("a", slow, timeout=PATIENCE_SECONDS)
     assert other.get("a") is None
+
+
+def test_an_update_does_not_cut_its_last_write_short(other, monkeypatch):
+    def slow(old):
+        monkeypatch.setattr("etcdkit.client.sync.stm.seconds_until", lambda deadline: 1e-9)
+        return "1"
+
+    assert other.update("a", slow, timeout=PATIENCE_SECONDS) == other.get("a")
+
+
+def test_a_fence_works_in_another_process(other, monkeypatch):
+    with other.lock("job", ttl=TTL) as lock:
+        assert other.txn().when(pickle.loads(pickle.dumps(lock.is_held))).commit()
+        lock.lost.set()
+        assert not other.txn().when(pickle.loads(pickle.dumps(lock.is_held))).commit()
+        with monkeypatch.context() as patch:
+            patch.setattr(os, "getpid", lambda: 0)  # a forked process, whose `lost` is set after one TTL
+            assert lock.is_held.build(other.space).create_revision == lock.revision
+
+
+def test_a_synchronous_mirror_refuses_a_coroutine_function(other):
+    with pytest.raises(TypeError, match="coroutine function"):
+        other.mirror("", on_change=asyncio.sleep)
 
 
 def as_function(half, work):

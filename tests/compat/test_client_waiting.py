@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shutil
 import time
 import urllib.request
 
 import pytest
 
-from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, Restored, Unreachable
+from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.client_halves import HALVES, beside, block, done, enter, leave, until, until_count
 from tests.patience import PATIENCE_SECONDS
@@ -180,6 +181,77 @@ def test_waits_read_again_and_a_watch_raises_if_the_cluster_goes_back(half):
 
     with EtcdServer() as server:
         run(scenario, half(server.endpoint, timeout=None))
+
+
+def back_up(server, folder):
+    """Return a function that takes the server back to its present data."""
+    server.pause()
+    shutil.copytree(server.member._data_directory, folder / "backup")
+    server.resume()
+
+    def restore():
+        server.member.clear()
+        shutil.copytree(folder / "backup", server.member._data_directory, dirs_exist_ok=True)
+        server.start()
+
+    return restore
+
+
+def test_a_restore_brings_back_no_lost_holder_and_no_old_value(half, tmp_path):
+    async def scenario(client):
+        async def has_new_values():
+            leader, service = await done(client.election("it").leader()), await done(client.get("web"))
+            return leader.text == service.text == "new"
+
+        old, new = await enter(client.lock("lock", ttl=TTL)), client.lock("lock", ttl=TTL)
+        fence, waiting = old.is_held, beside(client, enter(new))
+        await until_count(client, "lock/", 2)
+        async with (
+            block(client.register("web", "old", ttl=TTL)) as registration,
+            block(client.election("it").campaign("old", ttl=TTL)) as leadership,
+        ):
+            restore = back_up(server, tmp_path)
+            await done(registration.update("new"))
+            await done(leadership.proclaim("new"))
+            await leave(old)
+            assert await waiting
+            restore()
+            await until(has_new_values)
+            assert await done(client.count("lock/")) == 2
+            await until(new.lost.is_set)
+            for condition in (fence, old.is_held, new.is_held):
+                assert not await done(client.txn().when(condition).commit())
+            assert await done(client.txn().when(leadership.is_held).commit())
+        await leave(new)
+
+    with EtcdServer() as server:
+        run(scenario, half(server.endpoint, timeout=None))
+
+
+def test_an_idle_client_logs_in_again_after_a_restore_of_gos_etcd(half, tmp_path):
+    async def scenario(client):
+        restore = back_up(server, tmp_path)
+        with Client(server.endpoint, timeout=PATIENCE_SECONDS, **ROOT) as other:
+            for _ in range(50):
+                other.put("a", "1")
+        assert await done(client.count()) == 1
+        await asyncio.to_thread(restore)
+        assert await done(client.count()) == 0
+
+    with EtcdServer(executable=str(reference_binary("etcd")), root_password="secret") as server:
+        run(scenario, half(server.endpoint, timeout=PATIENCE_SECONDS, **ROOT))
+
+
+def test_a_watch_without_permission_raises_permission_denied(half):
+    async def scenario(client):
+        with pytest.raises(PermissionDenied):
+            async with block(client.watch("a")) as changes:
+                await done(changes.read())
+
+    with EtcdServer(root_password="secret") as server:
+        with Client(server.endpoint, timeout=PATIENCE_SECONDS, **ROOT) as root:
+            root.auth.add_user("app", "secret")
+        run(scenario, half(server.endpoint, timeout=None, user="app", password="secret"))
 
 
 def test_a_quiet_watch_survives_a_compaction_and_a_restart(half, monkeypatch):

@@ -5,6 +5,7 @@ client.txn().when(mod("a") == 7, missing("b")).then(put("b", "1")).otherwise(get
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -41,13 +42,21 @@ class Condition:
 class IsHeld(Condition):
     """True while the key of a holder exists. `key` has its namespace, so that any client can check it."""
 
-    __slots__ = ()
+    __slots__ = ("_is_lost",)
 
-    def __init__(self, key: bytes, revision: int) -> None:
+    def __init__(self, key: bytes, revision: int, is_lost: Callable[[], bool] = bool) -> None:
         super().__init__(create(key), "=", revision)
+        self._is_lost = is_lost
 
     def build(self, space: Space) -> rpc.Compare:
-        return super().build(Space())
+        compare = super().build(Space())
+        if self._is_lost():  # a restore may bring its key back
+            compare.create_revision = -1
+        return compare
+
+    def __reduce__(self) -> tuple[type[IsHeld], tuple[Text, int]]:
+        """A copy for another process cannot ask the holder."""
+        return IsHeld, (self._field.key, self.build(Space()).create_revision)
 
 
 class Field:

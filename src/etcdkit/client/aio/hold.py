@@ -3,7 +3,8 @@
     begin    grants the lease, lets the subclass take a key with it, and watches that key
     end      revokes the lease, which deletes the key
 
-A hold is used once. `lost` is that of its lease, and is also set when the key is deleted.
+A hold is used once. `lost` is that of its lease, and is also set when the key is deleted. After each
+lost stream the key is read again: a restore may have brought back an earlier holder, or an earlier value.
 """
 
 from __future__ import annotations
@@ -20,8 +21,9 @@ from etcdkit.client.errors import LeaseLost
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import range_request, watch_request
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
+from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -44,11 +46,13 @@ def attempt_seconds(ttl: int) -> float:
 class AsyncHold(ABC):
     """What one holder has."""
 
-    def __init__(self, client: AsyncClient, ttl: int) -> None:
+    def __init__(self, client: AsyncClient, ttl: int, value: bytes = b"") -> None:
         self._client = client
         self._lease = AsyncLease(client, ttl)
         self._key = b""  # with its namespace
+        self._value = value
         self._revision = 0
+        self._written_at = 0  # the revision of the holder's last write to the key
         self._guarding: AsyncBackground | None = None
         self._watcher: AsyncWatcher | None = None
         self._deletes_key = False  # the holder itself does: no cause for a warning
@@ -68,7 +72,15 @@ class AsyncHold(ABC):
     @property
     def is_held(self) -> Condition:
         """The condition for `txn().when(...)` that it is still held when the cluster carries out the transaction."""
-        return IsHeld(self._key, self.revision)
+        return IsHeld(self._key, self.revision, self._is_known_lost)
+
+    def _is_known_lost(self) -> bool:
+        """A forked process sees no renewals, so its `lost` proves nothing."""
+        return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
+
+    async def _is_displaced(self) -> bool:
+        """Return whether its key does not count, although it may exist."""
+        return False
 
     @abstractmethod
     async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
@@ -84,7 +96,7 @@ class AsyncHold(ABC):
                 key, revision = await self._take(wait)
             if self.lost.is_set():
                 raise LeaseLost
-            self._key, self._revision = key, revision
+            self._key, self._revision, self._written_at = key, revision, revision
             self._guarding = AsyncBackground(self._guard, f"hold {key!r}")
         except BaseException:
             self._lease._end_seconds = GIVE_UP_SECONDS
@@ -112,7 +124,7 @@ class AsyncHold(ABC):
                 try:
                     if await self._wait_deleted(stopping) and not (stopping.is_set() or self.lost.is_set()):
                         if not self._deletes_key:
-                            LOG.warning("%r is lost: its key was deleted", self._key)
+                            LOG.warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
                         self.lost.set()
                 except EtcdError as error:
                     LOG.debug("%r is not watched, trying again: %s", self._key, error.reason or error)
@@ -121,11 +133,18 @@ class AsyncHold(ABC):
                 self.lost.set()  # the event loop ends before the hold
 
     async def _wait_deleted(self, stopping: AsyncFlag) -> bool:
-        """Return True when the key is deleted; False if the watch has ended before."""
-        request = range_request(self._key, keys_only=True)
-        found = await self._client.call(method.KV_RANGE, request, timeout=attempt_seconds(self._lease.ttl))
-        if not found.kvs or found.kvs[0].create_revision > self._revision:
+        """Return True when the key is deleted or counts no longer; False if the watch has ended before."""
+        written_at, seconds = self._written_at, attempt_seconds(self._lease.ttl)
+        found = await self._client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
+        if not found.kvs or found.kvs[0].create_revision > self._revision or await self._is_displaced():
             return True
+        if (kv := found.kvs[0]).mod_revision < written_at:  # it comes from a backup
+            if kv.lease != self._lease.id:
+                return True
+            entry = put_request(self._key, self._value, lease=kv.lease)
+            request = txn_request([compare("mod", self._key, "=", kv.mod_revision)], [entry])
+            if (answer := await self._client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
+                self._written_at = answer.header.revision
         self._watcher = self._client.open_watch(
             watch_request(self._key, start_revision=found.header.revision + 1, filters=[rpc.WatchCreateRequest.NOPUT])
         )

@@ -80,7 +80,6 @@ class AsyncJob(AsyncHold):
         self._pid = 0  # of the process whose block it is
         self._free: list[bytes] = []
         self._id = b""
-        self._value = b""
         self._is_finished = False
         self._is_given_back = False
         self._has_failed = False  # a call of `finish` has raised before it knew whether the job is held

@@ -15,6 +15,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from contextlib import suppress
+
+# sync: from inspect import iscoroutinefunction
 from itertools import groupby
 from time import monotonic
 from typing import TYPE_CHECKING, Final
@@ -71,6 +73,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
     def __init__(
         self, client: AsyncClient, prefix: Text, on_change: Callable[[list[Event]], object] | None = None
     ) -> None:
+        # sync: if iscoroutinefunction(on_change):
+        # sync:     raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
         self._client = client
         self._prefix = to_bytes(prefix)
         self._on_change = on_change

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.client.aio.hold import AsyncHold
+from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
@@ -65,10 +65,14 @@ class AsyncPlace(AsyncHold):
     """One of the first `limit` places."""
 
     def __init__(self, client: AsyncClient, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
-        super().__init__(client, ttl)
+        super().__init__(client, ttl, value)
         self._prefix = name + b"/"
         self._limit = limit
-        self._value = value
+
+    async def _is_displaced(self) -> bool:
+        wait = AsyncWait(self._client, attempt_seconds(self._lease.ttl))
+        _, ahead = await read_places(wait, self._prefix, self._limit, (self._key, self._revision))
+        return len(ahead) >= self._limit
 
     async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
         key = self._prefix + b"%x" % self._lease.id

@@ -23,9 +23,8 @@ class AsyncRegistrationHold(AsyncHold):
     """The key with one lease."""
 
     def __init__(self, client: AsyncClient, name: bytes, value: bytes, ttl: int) -> None:
-        super().__init__(client, ttl)
+        super().__init__(client, ttl, value)
         self._name = name
-        self._value = value
 
     async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
         revision = await self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
@@ -92,8 +91,9 @@ class AsyncRegistration:
         self._value = to_bytes(value)
         if (hold := self._hold) is None:
             raise RuntimeError("the registration has not begun: update it in the block of client.register()")
+        hold._value = self._value
         with suppress(LeaseNotFound):
-            await self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            hold._written_at = await self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
             return
         hold.lost.set()
 

@@ -30,6 +30,8 @@ ATTEMPTS_MAX: Final = 1_000
 # The pause after a conflict is random, and its bound grows: writers that have met do not meet again at once.
 PAUSE_SECONDS_STEP: Final = 0.002
 PAUSE_SECONDS_MAX: Final = 0.05
+# A request near the end gets so long, or the whole timeout if that is less: cut short, a write would leave doubt.
+REQUEST_SECONDS_MIN: Final = 2.0
 
 
 class AsyncAttempts:
@@ -38,6 +40,7 @@ class AsyncAttempts:
     def __init__(self, timeout: float | None) -> None:
         self._has_default = timeout == USE_DEFAULT
         self._deadline = None if self._has_default else deadline_after(timeout)
+        self._least_seconds = min(timeout or 0.0, REQUEST_SECONDS_MIN)
         self._conflicts = 0
 
     @property
@@ -46,7 +49,7 @@ class AsyncAttempts:
         seconds = USE_DEFAULT if self._has_default else seconds_until(self._deadline)
         if seconds == 0:
             raise Conflict if self._conflicts else Conflict("the timeout was over before anything was written")
-        return seconds
+        return seconds if seconds is None or self._has_default else max(seconds, self._least_seconds)
 
     async def pause(self) -> None:
         """Wait after a conflict. Raise Conflict if there shall be no further attempt."""

@@ -13,6 +13,7 @@ from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, Restored, explain, is_transient
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.errors import find_class
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.client.rpc.watch_state import cancel_text, is_other_history
 from etcdkit.client.values import Event
@@ -200,7 +201,8 @@ class AsyncWatch:
 def cancel_error(response: rpc.WatchResponse) -> EtcdError:
     """Return the error for a response that ends a watch."""
     if not response.compact_revision:
-        return EtcdError(cancel_text(response))
+        text = cancel_text(response)
+        return (find_class(text.partition(" desc = ")[2]) or EtcdError)(text)
     compacted = Compacted()
     compacted.revision = response.compact_revision
     return compacted

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 # A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
 IDLE_SECONDS: Final = 0.05
 LOOK_SECONDS: Final = 0.001
+LOOKS_MAX: Final = 8  # unread frames may lie before the end of the connection
 # How soon a client that pauses notices `interrupt`.
 NOTICE_SECONDS: Final = 0.2
 
@@ -57,7 +58,7 @@ class Connection:
             self.channel.check_alive(ANSWER_SECONDS)
         now = time.monotonic()
         if now - self._used_at > IDLE_SECONDS:
-            self._notice_loss(now)
+            self._notice_loss()
         self._used_at = now
         return self.channel.is_connected
 
@@ -73,11 +74,12 @@ class Connection:
             return errors.preface_error(cause.__cause__, self.endpoint.shown)
         return errors.dial_error(self.endpoint.shown, self.endpoint.network, cause)
 
-    def _notice_loss(self, now: float) -> None:
+    def _notice_loss(self) -> None:
         """Read what has arrived while the client was idle: only a read shows that the server has closed the connection.
         A write that is lost with the connection could not be repeated."""
         try:
-            self.channel.wait_input(now + LOOK_SECONDS)
+            for _ in range(LOOKS_MAX):
+                self.channel.wait_input(time.monotonic() + LOOK_SECONDS)
         except TimeoutError:
             pass
 

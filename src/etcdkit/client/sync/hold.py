@@ -4,7 +4,8 @@
     begin    grants the lease, lets the subclass take a key with it, and watches that key
     end      revokes the lease, which deletes the key
 
-A hold is used once. `lost` is that of its lease, and is also set when the key is deleted.
+A hold is used once. `lost` is that of its lease, and is also set when the key is deleted. After each
+lost stream the key is read again: a restore may have brought back an earlier holder, or an earlier value.
 """
 
 from __future__ import annotations
@@ -18,11 +19,12 @@ from etcdkit.client.errors import LeaseLost
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.request import range_request, watch_request
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
 from etcdkit.client.sync.runtime import Background, Flag, read_watch
 from etcdkit.client.sync.waiting import Wait
+from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -45,11 +47,13 @@ def attempt_seconds(ttl: int) -> float:
 class Hold(ABC):
     """What one holder has."""
 
-    def __init__(self, client: Client, ttl: int) -> None:
+    def __init__(self, client: Client, ttl: int, value: bytes = b"") -> None:
         self._client = client
         self._lease = Lease(client, ttl)
         self._key = b""  # with its namespace
+        self._value = value
         self._revision = 0
+        self._written_at = 0  # the revision of the holder's last write to the key
         self._guarding: Background | None = None
         self._watcher: Watcher | None = None
         self._deletes_key = False  # the holder itself does: no cause for a warning
@@ -69,7 +73,15 @@ class Hold(ABC):
     @property
     def is_held(self) -> Condition:
         """The condition for `txn().when(...)` that it is still held when the cluster carries out the transaction."""
-        return IsHeld(self._key, self.revision)
+        return IsHeld(self._key, self.revision, self._is_known_lost)
+
+    def _is_known_lost(self) -> bool:
+        """A forked process sees no renewals, so its `lost` proves nothing."""
+        return self.lost.is_set() and not (self._guarding is not None and self._guarding.home.is_forked)
+
+    def _is_displaced(self) -> bool:
+        """Return whether its key does not count, although it may exist."""
+        return False
 
     @abstractmethod
     def _take(self, wait: Wait) -> tuple[bytes, int]:
@@ -85,7 +97,7 @@ class Hold(ABC):
                 key, revision = self._take(wait)
             if self.lost.is_set():
                 raise LeaseLost
-            self._key, self._revision = key, revision
+            self._key, self._revision, self._written_at = key, revision, revision
             self._guarding = Background(self._guard, f"hold {key!r}")
         except BaseException:
             self._lease._end_seconds = GIVE_UP_SECONDS
@@ -113,7 +125,7 @@ class Hold(ABC):
                 try:
                     if self._wait_deleted(stopping) and not (stopping.is_set() or self.lost.is_set()):
                         if not self._deletes_key:
-                            LOG.warning("%r is lost: its key was deleted", self._key)
+                            LOG.warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
                         self.lost.set()
                 except EtcdError as error:
                     LOG.debug("%r is not watched, trying again: %s", self._key, error.reason or error)
@@ -122,11 +134,18 @@ class Hold(ABC):
                 self.lost.set()  # the event loop ends before the hold
 
     def _wait_deleted(self, stopping: Flag) -> bool:
-        """Return True when the key is deleted; False if the watch has ended before."""
-        request = range_request(self._key, keys_only=True)
-        found = self._client.call(method.KV_RANGE, request, timeout=attempt_seconds(self._lease.ttl))
-        if not found.kvs or found.kvs[0].create_revision > self._revision:
+        """Return True when the key is deleted or counts no longer; False if the watch has ended before."""
+        written_at, seconds = self._written_at, attempt_seconds(self._lease.ttl)
+        found = self._client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
+        if not found.kvs or found.kvs[0].create_revision > self._revision or self._is_displaced():
             return True
+        if (kv := found.kvs[0]).mod_revision < written_at:  # it comes from a backup
+            if kv.lease != self._lease.id:
+                return True
+            entry = put_request(self._key, self._value, lease=kv.lease)
+            request = txn_request([compare("mod", self._key, "=", kv.mod_revision)], [entry])
+            if (answer := self._client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
+                self._written_at = answer.header.revision
         self._watcher = self._client.open_watch(
             watch_request(self._key, start_revision=found.header.revision + 1, filters=[rpc.WatchCreateRequest.NOPUT])
         )

@@ -169,18 +169,20 @@ class Leadership(Lock):
     def proclaim(self, value: Text) -> None:
         """Replace the value. Raise LeaseLost if this candidate leads no longer.
 
+        It is also the value that is written again after a restore, even if this call fails.
+
         ```python
         with client.election("leader").campaign("host-a") as leadership:
             leadership.proclaim("host-a, ready")
         ```
         """
         hold = self._hold
-        request = txn_request(
-            [hold.is_held.build(self._client.space)], [put_request(hold._key, to_bytes(value), lease=hold._lease.id)]
-        )
-        answer = self._client.call(method.KV_TXN, request)
+        fence, entry = hold.is_held, put_request(hold._key, to_bytes(value), lease=hold._lease.id)
+        hold._value = entry.value
+        answer = self._client.call(method.KV_TXN, txn_request([fence.build(self._client.space)], [entry]))
         if not answer.succeeded:
             raise LeaseLost
+        hold._written_at = answer.header.revision
 
 
 class Election:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from contextlib import suppress
+from inspect import iscoroutinefunction
 from itertools import groupby
 from time import monotonic
 from typing import TYPE_CHECKING, Final
@@ -70,6 +71,8 @@ class Mirror(Mapping[str, KeyValue]):
     """
 
     def __init__(self, client: Client, prefix: Text, on_change: Callable[[list[Event]], object] | None = None) -> None:
+        if iscoroutinefunction(on_change):
+            raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
         self._client = client
         self._prefix = to_bytes(prefix)
         self._on_change = on_change

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
-from etcdkit.client.sync.hold import Hold
+from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
@@ -66,10 +66,14 @@ class Place(Hold):
     """One of the first `limit` places."""
 
     def __init__(self, client: Client, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
-        super().__init__(client, ttl)
+        super().__init__(client, ttl, value)
         self._prefix = name + b"/"
         self._limit = limit
-        self._value = value
+
+    def _is_displaced(self) -> bool:
+        wait = Wait(self._client, attempt_seconds(self._lease.ttl))
+        _, ahead = read_places(wait, self._prefix, self._limit, (self._key, self._revision))
+        return len(ahead) >= self._limit
 
     def _take(self, wait: Wait) -> tuple[bytes, int]:
         key = self._prefix + b"%x" % self._lease.id

@@ -24,9 +24,8 @@ class RegistrationHold(Hold):
     """The key with one lease."""
 
     def __init__(self, client: Client, name: bytes, value: bytes, ttl: int) -> None:
-        super().__init__(client, ttl)
+        super().__init__(client, ttl, value)
         self._name = name
-        self._value = value
 
     def _take(self, wait: Wait) -> tuple[bytes, int]:
         revision = self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
@@ -93,8 +92,9 @@ class Registration:
         self._value = to_bytes(value)
         if (hold := self._hold) is None:
             raise RuntimeError("the registration has not begun: update it in the block of client.register()")
+        hold._value = self._value
         with suppress(LeaseNotFound):
-            self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            hold._written_at = self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
             return
         hold.lost.set()
 
