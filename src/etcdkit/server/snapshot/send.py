@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Final, NamedTuple, Protocol
@@ -38,7 +39,7 @@ SENDS_AT_ONCE_MAX: Final = 2
 # and more for a large file. The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
 INSTALL_BYTES_PER_SECOND: Final = 10_000_000
-# The pause before an attempt, by the number of failures in a row. A follower without room refuses each snapshot, and
+# The pause before an attempt, by the number of refusals in a row. A follower without room refuses each snapshot, and
 # each export costs a commit and a process.
 RETRY_SECONDS: Final = (0.0, 0.0, 1.0, 2.0, 4.0)
 
@@ -87,7 +88,7 @@ class SnapshotSender:
         self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
         self.in_flight = 0  # exports and transfers
         self._received: dict[int, _Received] = {}  # by the id of the follower
-        self._failures: dict[int, int] = {}  # the same
+        self._refusals: Counter[int] = Counter()  # in a row, by the id of the follower
 
     def is_log_needed(self, index: int) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
@@ -118,10 +119,8 @@ class SnapshotSender:
 
     async def send(self, message: Message) -> None:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
-        failures = self._failures.get(message.to, 0)
-        self._failures[message.to] = min(failures + 1, len(RETRY_SECONDS) - 1)  # until it has succeeded
-        if RETRY_SECONDS[failures]:
-            await asyncio.sleep(RETRY_SECONDS[failures])
+        if pause := RETRY_SECONDS[min(self._refusals[message.to], len(RETRY_SECONDS) - 1)]:
+            await asyncio.sleep(pause)
         self.in_flight += 1
         try:
             await self._replay.wait_ended()
@@ -189,8 +188,10 @@ class SnapshotSender:
                 done.set_result(ok)
 
         self._transport.send_snapshot(message, export, finish)
-        if await done:
-            self._failures.pop(message.to, None)
+        if not await done:
+            self._refusals[message.to] += 1
+        else:
+            del self._refusals[message.to]
             until = self._clock() + CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
             self._received[message.to] = _Received(message.snapshot.index, until)
             log_info(self._log, "sent merged snapshot", **fields)
