@@ -52,7 +52,8 @@ COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
 LOGIN_PATIENCE_FACTOR: Final = 2
 # After a restore, Go's etcd lets each call wait until its log has reached the index in the token, maybe for ever. So a
-# token is replaced after an outage of all members, and after a timeout if no call has been answered for so long.
+# token is replaced after an outage of all members, and by a call that finds all its connections lost. If no call has
+# been answered for so long, it is also replaced after a timeout, and by a call that makes a first connection.
 UNANSWERED_SECONDS: Final = 10.0
 
 Report = Callable[[int, EtcdError], None]
@@ -76,6 +77,10 @@ class AsyncLogin:
     def __init__(self, token: bytes | None) -> None:
         self.token = token
         self.answered_at = monotonic()  # of the last call that a member has answered
+
+    @property
+    def is_unanswered(self) -> bool:
+        return monotonic() > self.answered_at + UNANSWERED_SECONDS
 
     async def renew(self, client: AsyncRpcClient, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
@@ -128,6 +133,7 @@ class AsyncRpcClient:
         self.patience_seconds = patience_seconds
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token)
+        self._was_connected = False
         self._streams: WeakKeyDictionary[ClientStream, tuple[AsyncConnection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
@@ -278,7 +284,7 @@ class AsyncRpcClient:
 
     def _doubt_token(self, token: bytes, error: EtcdError) -> None:
         """Forget a token that was refused, unless another caller has replaced it already."""
-        is_suspect = error.code == DEADLINE_EXCEEDED and monotonic() > self._login.answered_at + UNANSWERED_SECONDS
+        is_suspect = error.code == DEADLINE_EXCEEDED and self._login.is_unanswered
         if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
             self._login.token = None
 
@@ -293,7 +299,9 @@ class AsyncRpcClient:
             raise EtcdError(text, RESOURCE_EXHAUSTED)
         is_login = target is method.AUTH_AUTHENTICATE
         try:
-            connection, token = (await self.connected(deadline), b"") if is_login else await self._prepare(deadline)
+            connection, token = (
+                (await self.connected(deadline), b"") if is_login else await self._prepare(deadline, is_call=True)
+            )
         except EtcdError as error:
             error.is_unsent = True
             raise
@@ -327,16 +335,16 @@ class AsyncRpcClient:
         self._login.answered_at = monotonic()
         return answer
 
-    async def _prepare(self, deadline: float | None) -> tuple[AsyncConnection, bytes]:
+    async def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[AsyncConnection, bytes]:
         """Return the connection and the token for one attempt."""
         while True:
             if self._login.token is None:
                 await self._login.renew(self, deadline)
-            connection = await self.connected(deadline)
+            connection = await self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token
 
-    async def connected(self, deadline: float | None) -> AsyncConnection:
+    async def connected(self, deadline: float | None, *, is_call: bool = False) -> AsyncConnection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds, token = 0, self._login.token
@@ -345,10 +353,14 @@ class AsyncRpcClient:
             ready = self.pool.find_ready(at)
             if ready is not None:
                 return ready
+            # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
+            is_suspect = is_call and (self._was_connected or self._login.is_unanswered)
+            is_suspect = is_suspect and not any(map(self.pool.find_ready, range(len(self.health.endpoints))))
             found = await self.pool.dial(at, deadline)
             if isinstance(found, AsyncConnection):
                 self.health.note_connected(found.place)
-                if rounds and self._user and token and token == self._login.token:
+                self._was_connected = True
+                if (rounds or is_suspect) and self._user and token and token == self._login.token:
                     self._login.token = None  # see UNANSWERED_SECONDS
                 return found
             last_error = found or last_error

@@ -53,7 +53,8 @@ COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
 LOGIN_PATIENCE_FACTOR: Final = 2
 # After a restore, Go's etcd lets each call wait until its log has reached the index in the token, maybe for ever. So a
-# token is replaced after an outage of all members, and after a timeout if no call has been answered for so long.
+# token is replaced after an outage of all members, and by a call that finds all its connections lost. If no call has
+# been answered for so long, it is also replaced after a timeout, and by a call that makes a first connection.
 UNANSWERED_SECONDS: Final = 10.0
 
 Report = Callable[[int, EtcdError], None]
@@ -77,6 +78,10 @@ class Login:
     def __init__(self, token: bytes | None) -> None:
         self.token = token
         self.answered_at = monotonic()  # of the last call that a member has answered
+
+    @property
+    def is_unanswered(self) -> bool:
+        return monotonic() > self.answered_at + UNANSWERED_SECONDS
 
     def renew(self, client: RpcClient, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
@@ -129,6 +134,7 @@ class RpcClient:
         self.patience_seconds = patience_seconds
         self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
         self._login = (login or Login(None)) if user else Login(token)
+        self._was_connected = False
         self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
         self.kv = Kv(self)
         self.lease = Leases(self)
@@ -279,7 +285,7 @@ class RpcClient:
 
     def _doubt_token(self, token: bytes, error: EtcdError) -> None:
         """Forget a token that was refused, unless another caller has replaced it already."""
-        is_suspect = error.code == DEADLINE_EXCEEDED and monotonic() > self._login.answered_at + UNANSWERED_SECONDS
+        is_suspect = error.code == DEADLINE_EXCEEDED and self._login.is_unanswered
         if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
             self._login.token = None
 
@@ -294,7 +300,7 @@ class RpcClient:
             raise EtcdError(text, RESOURCE_EXHAUSTED)
         is_login = target is method.AUTH_AUTHENTICATE
         try:
-            connection, token = (self.connected(deadline), b"") if is_login else self._prepare(deadline)
+            connection, token = (self.connected(deadline), b"") if is_login else self._prepare(deadline, is_call=True)
         except EtcdError as error:
             error.is_unsent = True
             raise
@@ -328,16 +334,16 @@ class RpcClient:
         self._login.answered_at = monotonic()
         return answer
 
-    def _prepare(self, deadline: float | None) -> tuple[Connection, bytes]:
+    def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[Connection, bytes]:
         """Return the connection and the token for one attempt."""
         while True:
             if self._login.token is None:
                 self._login.renew(self, deadline)
-            connection = self.connected(deadline)
+            connection = self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token
 
-    def connected(self, deadline: float | None) -> Connection:
+    def connected(self, deadline: float | None, *, is_call: bool = False) -> Connection:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds, token = 0, self._login.token
@@ -346,10 +352,14 @@ class RpcClient:
             ready = self.pool.find_ready(at)
             if ready is not None:
                 return ready
+            # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
+            is_suspect = is_call and (self._was_connected or self._login.is_unanswered)
+            is_suspect = is_suspect and not any(map(self.pool.find_ready, range(len(self.health.endpoints))))
             found = self.pool.dial(at, deadline)
             if isinstance(found, Connection):
                 self.health.note_connected(found.place)
-                if rounds and self._user and token and token == self._login.token:
+                self._was_connected = True
+                if (rounds or is_suspect) and self._user and token and token == self._login.token:
                     self._login.token = None  # see UNANSWERED_SECONDS
                 return found
             last_error = found or last_error

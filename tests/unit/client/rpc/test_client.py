@@ -85,7 +85,7 @@ def test_streams_that_start_together_share_a_token(monkeypatch: pytest.MonkeyPat
             await asyncio.sleep(0)
             client._login.token = next(tokens)
 
-        async def connect(deadline: float | None) -> Connected:
+        async def connect(deadline: float | None, *, is_call: bool) -> Connected:
             return connected
 
         monkeypatch.setattr(client, "authenticate", authenticate)
