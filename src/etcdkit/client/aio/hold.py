@@ -134,25 +134,33 @@ class AsyncHold(ABC):
 
     async def _wait_deleted(self, stopping: AsyncFlag) -> bool:
         """Return True when the key is deleted or counts no longer; False if the watch has ended before."""
+        self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
+        self._watcher.state.supervise(resumes=False)  # after a lost stream the cluster may have another history
+        try:
+            # The read follows the start of the stream. Before it, a restore could come between the two.
+            await self._watcher.start(attempt_seconds(self._lease.ttl))
+            if not (stopping.is_set() or await self._check_key()):
+                return True
+            while not stopping.is_set() and (response := await read_watch(self._watcher, None)) is not None:
+                # A member that lags may also show the deletion of an earlier key of that name.
+                is_deleted = any(event.kv.mod_revision > self._revision for event in response.events)
+                if is_deleted or response.canceled:
+                    return is_deleted
+            return False
+        finally:
+            self._watcher.close()
+
+    async def _check_key(self) -> bool:
+        """Return whether the key still counts. Replace a value that comes from a backup."""
         written_at, seconds = self._written_at, attempt_seconds(self._lease.ttl)
         found = await self._client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
         if not found.kvs or found.kvs[0].create_revision > self._revision or await self._is_displaced():
-            return True
-        if (kv := found.kvs[0]).mod_revision < written_at:  # it comes from a backup
+            return False
+        if (kv := found.kvs[0]).mod_revision < written_at:
             if kv.lease != self._lease.id:
-                return True
+                return False
             entry = put_request(self._key, self._value, lease=kv.lease)
             request = txn_request([compare("mod", self._key, "=", kv.mod_revision)], [entry])
             if (answer := await self._client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
                 self._written_at = answer.header.revision
-        self._watcher = self._client.open_watch(
-            watch_request(self._key, start_revision=found.header.revision + 1, filters=[rpc.WatchCreateRequest.NOPUT])
-        )
-        self._watcher.state.supervise(resumes=False)  # after a lost stream the cluster may have another history
-        try:
-            while not stopping.is_set() and (response := await read_watch(self._watcher, None)) is not None:
-                if response.events or response.canceled:
-                    return bool(response.events)
-            return False
-        finally:
-            self._watcher.close()
+        return True
