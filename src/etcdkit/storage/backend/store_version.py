@@ -165,7 +165,8 @@ class StoreFolder:
         for path in self._versions():
             if int(path.name) == number:
                 continue
-            if number is None and not (path / _BUILDING).exists():
+            # An empty folder is unfinished, too: a crash came before it got its mark.
+            if number is None and any(path.iterdir()) and not (path / _BUILDING).exists():
                 raise StorageError(
                     f"the store {self.directory} has the version {path.name} but its pointer file "
                     f"{_POINTER!r} is missing. {rescue_hint(self.directory)}"

@@ -87,6 +87,11 @@ def test_a_lost_pointer_is_refused(tmp_path: Path) -> None:
     assert generations(directory) == ["00000001"]
 
 
+def test_a_first_start_may_crash_before_it_marks_its_folder(tmp_path: Path) -> None:
+    (tmp_path / "store" / "00000001").mkdir(parents=True)
+    assert value_in(tmp_path) is None
+
+
 def test_a_newer_schema_is_refused(tmp_path: Path) -> None:
     directory = make_store(tmp_path, b"v")
     (directory / "current").write_text(json.dumps({"schema": 2, "generation": 1, "origin": "new"}))
