@@ -1,6 +1,6 @@
 """Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
-    member list > status, metrics and ports of each member > hashes > status > requests through the log > users > metrics
+    member list > each member's status, metrics, ports > hashes > status > requests through the log > users > metrics
 
 What cannot be read is noted with the checks that need it.
 """

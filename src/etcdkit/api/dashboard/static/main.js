@@ -37,6 +37,7 @@ const page = document.getElementById("page");
 let leave = () => {};
 let turn = 0;
 let isLoggingIn = false;
+let isStarting = true; // the first view comes once the rights are known, and would replace what was typed meanwhile
 
 function go(address, { quietly = false } = {}) {
   if (quietly) history.replaceState(null, "", `#/${address}`);
@@ -55,7 +56,7 @@ async function open(show) {
 }
 
 function route() {
-  if (isLoggingIn) return;
+  if (isLoggingIn || isStarting) return;
   const [name, ...argument] = location.hash.slice(2).split("/");
   const view = name in VIEWS ? name : "cluster";
   const [title, module] = VIEWS[view];
@@ -105,6 +106,7 @@ function describeSession() {
 }
 
 async function start() {
+  isStarting = true;
   try {
     await loadSession();
   } catch (error) {
@@ -119,6 +121,7 @@ async function start() {
   }
   refresh();
   await Promise.race([loadRights(), new Promise((resolve) => setTimeout(resolve, RIGHTS_WAIT))]);
+  isStarting = false;
   route();
 }
 
