@@ -174,7 +174,8 @@ def test_leader_changes_lag_and_a_lost_quorum():
             ["quorum"],
             only("quorum"),
             *quick,
-            until=lambda found: found["voters"] > 0 == found["working_voters"],
+            # Until the leader has stepped down, it is one that does not commit.
+            until=lambda found: found["voters"] > 0 == found["working_voters"] and "that commits" not in str(found),
         )
         assert found["quorum"]["text"] == "Only 0 of 3 voters answer and have a leader, and the cluster needs 2."
 
