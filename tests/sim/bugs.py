@@ -241,7 +241,7 @@ BUGS: dict[str, Bug] = {
         patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
     ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=609),
+    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=50),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
@@ -277,7 +277,7 @@ BUGS: dict[str, Bug] = {
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(
-        patch=Patch(Reads, "close_read_round", reuse_context), world=divided, first=100
+        patch=Patch(Reads, "close_read_round", reuse_context), world=divided, first=111
     ),
     "keys of v2 clients expire by each member's own clock": Bug(
         patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)

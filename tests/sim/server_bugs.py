@@ -331,7 +331,7 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(StateMachine, "restore", restore_without("alarms")), world=snapping
     ),
     "leases have no keys after a snapshot": Bug(
-        patch=Patch(StateMachine, "restore", restore_without("lease keys")), world=snapping, first=32
+        patch=Patch(StateMachine, "restore", restore_without("lease keys")), world=snapping, first=13
     ),
     "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), world=changing),
     "a learner is promoted before it has the log": Bug(
