@@ -45,11 +45,11 @@ BUGS = {
     "a majority without data founds": ({"_collect_tickets": ask_only_a_majority}, 2019, "founds a second cluster"),
     "a wiped member takes its old id": ({"_find_founders": take_the_old_id}, 189, "under an id that had data"),
     "a member that answers is removed": (NO_URL_CHECKS, 39, "removes a member"),
-    "the id of another is removed": ({"_find_old_self": remove_any_learner}, 39, "removes a member"),
+    "the id of another is removed": ({"_find_old_self": remove_any_learner}, 69, "removes a member"),
     # The shared history of that id objects as soon as a member starts with another past.
     "a new founding has the old id": ({"_choose_cluster_id": take_the_id_of_the_flags}, 239, "starts again in term 1"),
     "a second cluster goes on": ({"_has_other_members": lambda view, server: False}, 849, "two clusters"),
-    "names are not compared": ({"_check_names": lambda self, survey: None}, 39, "joins a foreign cluster"),
+    "names are not compared": ({"_check_names": lambda self, survey: None}, 309, "joins a foreign cluster"),
     "tokens are not compared": ({"_check_token": lambda self, survey: True}, 629, "joins a foreign cluster"),
 }
 
