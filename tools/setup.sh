@@ -111,7 +111,9 @@ if ! is_done extensions "$sources" || [ $pure = 0 -a ! -f build/compiled-sources
   rm -f .venv/.etcdkit-extensions
   .venv/bin/python tools/compiled.py remove
   [ $pure = 1 ] || echo "compiling what has changed: three minutes on two cores the first time"
-  ETCDKIT_PURE=$pure $folder/bin/python setup.py -q build_ext --inplace --build-lib $folder/out --build-temp $folder/temp
+  # With another order of sets, mypyc would write other C for the same source.
+  PYTHONHASHSEED=0 ETCDKIT_PURE=$pure $folder/bin/python setup.py -q build_ext --inplace \
+    --build-lib $folder/out --build-temp $folder/temp
   [ $pure = 1 ] || .venv/bin/python tools/compiled.py note
   mark_done extensions "$sources"
 fi
