@@ -131,7 +131,7 @@ def stalling(seed: int) -> Settings:
 # -- leases
 
 
-def trust_raft(self: LeadershipCheck) -> bool:
+def trust_raft(self: LeadershipCheck, first_round: int = 0) -> bool:
     """A leader renews and revokes leases without asking a quorum."""
     return self._raft.is_leader
 
@@ -168,7 +168,7 @@ def promote_without_extension(self: Lessor, now: float, extend_seconds: float) -
 right_promote = Lessor.promote
 
 
-async def answer_before_apply(self: LeasePrimary) -> None:
+async def answer_before_apply(self: LeasePrimary, *, anew: bool = False) -> None:
     """The leader answers while entries wait to be applied, perhaps that of the lease."""
     await self._leadership_check.wait_confirmed()
 

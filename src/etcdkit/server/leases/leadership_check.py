@@ -13,6 +13,8 @@ valid until t + TTL < t1 + timeout + TTL. So the next leader keeps every lease t
 The round is a linearizable read, so entries that were committed when it began are applied when it ends: leases granted
 by the previous leader are known here. A confirmation is valid only in its own term. Concurrent callers share a round.
 
+A recent round is not enough to say that a lease does not exist: a new leader may have granted or extended it since.
+
 Upstream: EtcdServer.ensureLeadership, which asks every time.
 """
 
@@ -47,11 +49,14 @@ class LeadershipCheck:
         # Invariant: a quorum confirmed this member as the leader of `_term` after `_confirmed_at`.
         self._term = 0
         self._confirmed_at = float("-inf")
+        self._rounds_begun = self._confirmed_round = 0
         self._round: asyncio.Future[bool] | None = None
 
-    def is_confirmed(self) -> bool:
+    def is_confirmed(self, first_round: int = 0) -> bool:
         """Return whether a quorum confirmed this leader recently, so that it may renew and revoke leases."""
         raft = self._raft
+        if self._confirmed_round < first_round:
+            return False
         return raft.is_leader and raft.term == self._term and self._clock() - self._confirmed_at < self._fresh_seconds
 
     @property
@@ -59,29 +64,34 @@ class LeadershipCheck:
         """Whether a round is in progress."""
         return self._round is not None
 
-    async def wait_confirmed(self) -> bool:
-        """Ask a quorum, unless it confirmed this leader recently. Return whether this member leads."""
-        if self.is_confirmed():
+    async def wait_confirmed(self, *, anew: bool = False) -> bool:
+        """Ask a quorum, unless it confirmed this leader recently. Return whether this member leads.
+
+        With `anew`, only a round counts that begins after this call.
+        """
+        first_round = self._rounds_begun + 1 if anew else 0
+        if self.is_confirmed(first_round):
             return True
         if not self._raft.is_leader:
             return False
         # The current round may have begun before this process was paused: its result may be too old already.
-        if self._round is not None and await asyncio.shield(self._round) and self.is_confirmed():
+        if self._round is not None and await asyncio.shield(self._round) and self.is_confirmed(first_round):
             return True
         if self._round is None:
             self._round = asyncio.get_running_loop().create_future()
             self._tasks.start(self._ask(self._round))
-        return await asyncio.shield(self._round) and self.is_confirmed()
+        return await asyncio.shield(self._round) and self.is_confirmed(first_round)
 
     async def _ask(self, answer: asyncio.Future[bool]) -> None:
         raft = self._raft
         term, began_at = raft.term, self._clock()
+        self._rounds_begun += 1
         is_confirmed = False
         try:
             await self._confirm()
             is_confirmed = raft.is_leader and raft.term == term
             if is_confirmed:
-                self._term, self._confirmed_at = term, began_at
+                self._term, self._confirmed_at, self._confirmed_round = term, began_at, self._rounds_begun
         except EtcdError:  # no quorum in time, or the member stops: then it does not lead
             pass
         finally:

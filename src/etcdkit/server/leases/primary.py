@@ -3,6 +3,7 @@
     leadership is confirmed  >  all committed entries are applied  >  the lessor answers
 
 Both conditions are nearly always true, and then the answer comes at once; otherwise the request waits for a short time.
+Only before it answers that a lease does not exist, the leader always asks a quorum.
 
 Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 """
@@ -10,6 +11,7 @@ Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.base.isolation import isolated
@@ -39,17 +41,26 @@ class LeasePrimary:
         return self._lessor.is_primary and self._apply_wait.is_done and self._leadership_check.is_confirmed()
 
     def renew_now(self, lease_id: int) -> int:
-        """Renew a lease and return its TTL. Raise LeaseNotFound or NotPrimary."""
+        """Renew a lease and return its TTL. Raise NotPrimary, or LeaseNotFound: then only `renew` can tell."""
         return self._lessor.renew(lease_id, self._clock())
 
     async def renew(self, lease_id: int) -> int:
         """Renew a lease as soon as that is safe. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
         await self._wait_ready()
+        with suppress(LeaseNotFound):
+            return self.renew_now(lease_id)
+        await self._wait_ready(anew=True)
         return self.renew_now(lease_id)
 
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease; the caller adds the header. Raise as `renew`."""
         await self._wait_ready()
+        with suppress(LeaseNotFound):
+            return await self._describe(request)
+        await self._wait_ready(anew=True)
+        return await self._describe(request)
+
+    async def _describe(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         if request.keys and self._lessor.are_keys_changing:
             answer = await self._describe_after_write(request)
         else:
@@ -74,7 +85,7 @@ class LeasePrimary:
             raise NotPrimary
         return answers[0]
 
-    async def _wait_ready(self) -> None:
-        if not await self._leadership_check.wait_confirmed():
+    async def _wait_ready(self, *, anew: bool = False) -> None:
+        if not await self._leadership_check.wait_confirmed(anew=anew):
             raise NotPrimary
         await self._apply_wait.wait()

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from etcdkit.base.errors import EtcdError, LeaderChanged
+from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
@@ -39,6 +39,8 @@ class ForwardingRenewer:
         if self._view.is_leader and self._primary.can_answer_now():
             try:
                 ttl = self._primary.renew_now(lease_id)
+            except LeaseNotFound:
+                self._tasks.start_request(self._renew_later(lease_id, answer), answer)
             except EtcdError as error:
                 answer(error)
             else:

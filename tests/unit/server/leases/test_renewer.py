@@ -148,10 +148,27 @@ def test_a_leader_that_is_certain_answers_at_once(tmp_path: Path) -> None:
             assert await fixture.renew(7) == 10, "the first one waits until a majority has confirmed us"
             answers: list[int | EtcdError] = []
             fixture.renewer.renew(7, answers.append)
-            fixture.renewer.renew(8, answers.append)
 
-            assert answers == [10, LeaseNotFound()]
+            assert answers == [10]
             assert fixture.confirmations == 1
+
+    run(scenario())
+
+
+def test_a_leader_asks_a_quorum_before_it_denies_a_lease(tmp_path: Path) -> None:
+    """A new leader may have granted it a moment ago."""
+
+    async def scenario() -> None:
+        async with open_fixture(tmp_path) as fixture:
+            fixture.lead()
+            fixture.lessor.grant(7, 10)
+            assert await fixture.renew(7) == 10
+            assert (await fixture.renew(8), fixture.confirmations) == (LeaseNotFound(), 2)
+
+            fixture.confirm_error = Timeout()
+            assert isinstance(await fixture.renew(8), NotPrimary)
+            with pytest.raises(NotPrimary):
+                await fixture.renewer.time_to_live(LeaseTimeToLiveRequest(ID=8))
 
     run(scenario())
 
