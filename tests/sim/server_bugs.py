@@ -29,7 +29,7 @@ from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.bolt.import_bolt import build_version
-from tests.sim.planting import Bug, Patch, replaying, usual
+from tests.sim.planting import Bug, Patch, quiet, replaying, usual
 
 
 def leasing(seed: int) -> Settings:
@@ -111,6 +111,22 @@ def taking_over(seed: int) -> Settings:
     """As `leasing`, and a new leader is elected at once when the old one is cut off."""
     return replace(
         leasing(seed), troubles=(PARTITION,), trouble_seconds=2.0, think_seconds=0.03, has_quick_elections=True
+    )
+
+
+def keeping(seed: int) -> Settings:
+    """Many calm clients, so that one of them renews at an old leader for a whole TTL."""
+    return replace(
+        quiet(seed),
+        troubles=(PARTITION,),
+        trouble_seconds=4.0,
+        chaos_seconds=20.0,
+        clients=36,
+        think_seconds=0.6,
+        lease_share=0.05,
+        has_lease_keepers=True,
+        has_quick_elections=True,
+        clock_skew=0.0,
     )
 
 
@@ -304,12 +320,12 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 SERVER_BUGS: dict[str, Bug] = {
     "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=taking_over
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=keeping
     ),
     "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
     "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
     "a new leader gives leases no more time": Bug(
-        patch=Patch(Lessor, "promote", promote_without_extension), world=taking_over, first=49
+        patch=Patch(Lessor, "promote", promote_without_extension), world=taking_over, first=63
     ),
     "a renewal does not wait for entries": Bug(
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
@@ -331,7 +347,7 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(StateMachine, "restore", restore_without("alarms")), world=snapping
     ),
     "leases have no keys after a snapshot": Bug(
-        patch=Patch(StateMachine, "restore", restore_without("lease keys")), world=snapping, first=13
+        patch=Patch(StateMachine, "restore", restore_without("lease keys")), world=snapping, first=28
     ),
     "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), world=changing),
     "a learner is promoted before it has the log": Bug(
