@@ -16,6 +16,7 @@ import pytest
 from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.client_halves import HALVES, beside, block, done, enter, leave, until, until_count
+from tests.clients.waiting import wait_until
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
@@ -129,6 +130,19 @@ def test_a_write_that_was_sent_is_told_from_one_that_was_not(half):
 
     with EtcdServer() as server:
         run(scenario, half(server.endpoint, timeout=None))
+
+
+def test_a_timeout_inside_an_old_member_is_a_timeout():
+    """Without a leader, etcd 3.5.1 gives a write up after some seconds, with the code Unknown."""
+    with (
+        EtcdCluster(executable=str(reference_binary("etcd"))) as cluster,
+        Client(cluster.members[0].endpoint, timeout=PATIENCE_SECONDS) as client,
+    ):
+        for member in cluster.members[1:]:
+            member.kill()
+        wait_until("the leader is lost", lambda: not client.maintenance.status().leader_id)
+        with pytest.raises(OutcomeUnknown, match="no answer in time"):
+            client.put("a", "1")
 
 
 def test_all_go_on_beside_a_member_that_hangs(half, monkeypatch):

@@ -28,7 +28,7 @@ import threading
 import time
 import urllib.request
 from collections import Counter
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from typing import Final
@@ -366,7 +366,9 @@ def choose_member(cluster, client, rng, *, spares_leader):
 def trouble(cluster, member, kind, waiters):
     """Let one member fail until a client that knows only this one has lost its lease."""
     harm, repair = [(member.kill, member.start), (member.pause, member.resume), (member.cut, member.heal)][kind]
-    with connect(Client, cluster, member.endpoint, timeout=PATIENCE_SECONDS) as client, client.lease(TTL) as lease:
+    with ExitStack() as held:
+        client = held.enter_context(connect(Client, cluster, member.endpoint, timeout=PATIENCE_SECONDS))
+        lease = surely(lambda: held.enter_context(client.lease(TTL)))
         harm()
         waiters.check(without=member)
         assert lease.lost.wait(PATIENCE_SECONDS)

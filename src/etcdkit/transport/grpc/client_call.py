@@ -21,6 +21,7 @@ from etcdkit.base.errors import (
     EtcdError,
 )
 from etcdkit.base.socket_name import certificate_name
+from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
 from etcdkit.transport.http2 import _nghttp2 as h2
 
@@ -34,10 +35,12 @@ ANSWER_BYTES_MAX: Final = 2**31 - 1
 # Enough for a large range response at full speed over a network with some latency.
 STREAM_WINDOW_BYTES: Final = 1 << 20
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
-USER_AGENT: Final = b"etcdkit/0.1"
+USER_AGENT: Final = f"etcdkit/{RELEASE}".encode()
 
 # RFC 9113 error codes with a gRPC code of their own (gRPC's table for RST_STREAM).
 CODE_OF_RESET: Final = {0x7: UNAVAILABLE, 0x8: CANCELED, 0xB: RESOURCE_EXHAUSTED, 0xC: PERMISSION_DENIED}
+# Older servers, such as etcd 3.5.1, give these the code Unknown. Callers must see that a timeout is one.
+CODE_OF_CONTEXT_ERROR: Final = {"context deadline exceeded": DEADLINE_EXCEEDED, "context canceled": CANCELED}
 # gRPC's table for HTTP responses that are not gRPC.
 CODE_OF_HTTP_STATUS: Final = {
     b"400": INTERNAL,
@@ -174,6 +177,8 @@ def unary_result(call: h2.Stream) -> bytes:
     """Return the response message of a finished unary call, or raise its error."""
     error = failure(call)
     if error is not None:
+        if error.code == UNKNOWN:
+            error.code = CODE_OF_CONTEXT_ERROR.get(error.text, UNKNOWN)
         raise error
     if call.message is None:
         raise EtcdError("the server answered OK without a message", INTERNAL)
