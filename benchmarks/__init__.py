@@ -3,6 +3,7 @@
     __main__ > runner (rounds: A B A B ...) > scenario.measure(workbench, contender) > Sample > report
 
     real        the load of real clusters: quiet TLS connections, a slow pace, large values
+    distance    5 ms between the members, through a relay
     requests    h2load, or our own client if each request needs another key
     secured     over TLS, and with a user's token
     cluster     three members, load to the leader

@@ -14,14 +14,21 @@ from typing import Final
 from benchmarks import catalogue, pictures, report
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
-from benchmarks.member import DEBIAN_ETCD, OUR_FLAGS_VARIABLE, REFERENCE_VARIABLE, REPOSITORY, choose_contenders
+from benchmarks.member import (
+    CURRENT_ETCD,
+    DEBIAN_ETCD,
+    OUR_FLAGS_VARIABLE,
+    REFERENCE_VARIABLE,
+    REPOSITORY,
+    choose_contenders,
+)
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
 from benchmarks.scenario import Workbench
 
 ROUNDS_DEFAULT: Final = 5
 DOCUMENT: Final = REPOSITORY / "docs/benchmarks.md"
-CHARTS: Final = REPOSITORY / "docs/benchmarks"
+CHART: Final = REPOSITORY / "docs/benchmarks/headline.svg"
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
 # The shell's exit code for a program that SIGINT ended.
@@ -33,14 +40,16 @@ def main(arguments: list[str]) -> int:
     options = parse(arguments)
     if options.reference:
         os.environ[REFERENCE_VARIABLE] = options.reference
+    elif options.write:  # the page has one reference
+        os.environ[REFERENCE_VARIABLE] = str(CURRENT_ETCD)
     elif not DEBIAN_ETCD.exists():
         print("Debian's etcd 3.4.23 is left out: tools/clients.sh unpacks it", file=sys.stderr)
     os.environ[OUR_FLAGS_VARIABLE] = options.our_flags
     names = [name for name in options.only.split(",") if name]
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:
-        scenarios = catalogue.select(names)
-        check_can_write(options, names)
+        check_can_write(options)
+        scenarios = catalogue.select(list(report.GROUPS) if options.write else names)
         check_programs()
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)
@@ -59,13 +68,12 @@ def main(arguments: list[str]) -> int:
         print("interrupted; everything that was started has ended", file=sys.stderr)
         return EXIT_INTERRUPTED
     show(run)
-    if options.write:
-        for part in report.documents(run, about, names):
+    has_failed = any(result.failure for result in run.results)
+    if options.write and not has_failed:
+        for part in report.documents(run, about):
             report.write_document(DOCUMENT, part)
-        CHARTS.mkdir(exist_ok=True)
-        for name, chart in pictures.draw(run).items():
-            (CHARTS / name).write_text(chart)
-    return EXIT_FAILED if any(result.failure for result in run.results) else 0
+        CHART.write_text(pictures.draw(run))
+    return EXIT_FAILED if has_failed else 0
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
@@ -73,7 +81,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--only", default="", metavar="NAME,...", help="these rows; `put` means all that begin put-")
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
-    parser.add_argument("--write", action="store_true", help="put table and charts into docs/benchmarks.md")
+    parser.add_argument(
+        "--write", action="store_true", help="measure the rows of docs/benchmarks.md, and put them there"
+    )
     parser.add_argument(
         "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"
     )
@@ -91,13 +101,10 @@ def positive(text: str) -> int:
     return value
 
 
-def check_can_write(options: argparse.Namespace, names: list[str]) -> None:
-    """Raise ValueError if only a part is measured: each table of the document must be one complete run."""
-    if options.write and (options.quick or options.our_flags or not set(names) <= set(report.GROUPS)):
-        raise ValueError(
-            "--write wants all rows at full size and with default flags: without --quick and --our-flags, "
-            f"and alone or with `--only` of these groups: {', '.join(report.GROUPS)}"
-        )
+def check_can_write(options: argparse.Namespace) -> None:
+    """Raise ValueError if only a part is measured: the document must be one complete run."""
+    if options.write and (options.quick or options.our_flags or options.only):
+        raise ValueError("--write wants all rows of the page as they are: without --only, --quick and --our-flags")
 
 
 def check_programs() -> None:

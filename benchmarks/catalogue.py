@@ -9,6 +9,7 @@ from typing import Final
 
 from benchmarks import messages
 from benchmarks.cluster import OnCluster
+from benchmarks.distance import Distance
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
@@ -209,6 +210,7 @@ MANY_KEYS: Final = ManyKeys(
 # `--only real`: three rounds take about five minutes.
 REAL: Final[tuple[Scenario, ...]] = (
     Paced(),
+    Distance(),
     LeaderMemory(),
     LargeValues(kilobytes=5, keys=3_000, requests=15_000),
     LargeValues(kilobytes=16, keys=2_000, requests=8_000),
@@ -217,8 +219,8 @@ REAL: Final[tuple[Scenario, ...]] = (
     WatchDelay(has_tls=True),
 )
 
-# `--only busy`: the rows with small values that the README and the table of cores quote.
-BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "memory-keys")
+# `--only busy`: the rows with small values that the manual shows.
+BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "v2-put", "v2-get", "memory-keys")
 
 SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PUTS,

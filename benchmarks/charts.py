@@ -1,7 +1,6 @@
-"""Charts of the results, as SVG for the documentation: bars side by side, and lines over time or size.
+"""A chart of the results, as SVG for the documentation: bars side by side.
 
-Both axes begin at zero. Colours follow the reader's theme, light or dark. A picture has no scripts, and no fonts of its
-own.
+The axis begins at zero. Colours follow the reader's theme, light or dark. It has no scripts, and no fonts of its own.
 """
 
 from __future__ import annotations
@@ -13,24 +12,18 @@ from typing import Final
 
 WIDTH: Final = 760
 LEFT: Final = 210  # for the names of the bars
-MARGIN: Final = 56  # for the numbers of an axis
 BAR: Final = 15
 GROUP: Final = 46
-PLOT_HEIGHT: Final = 200
-BOTTOM: Final = 272  # where the x axes are
-TICKS: Final = 4
 NAMES: Final = ("etcdkit", "etcd")
 
 STYLE: Final = """<style>
 text { font: 13px system-ui, sans-serif; fill: #333 }
 .title { font-size: 15px; font-weight: 600 }
 .quiet { fill: #777 }
-.grid { stroke: #ddd }
 .a { fill: #0b6e99 } .b { fill: #d9822b }
-path.a, path.b { fill: none; stroke-width: 2 } path.a { stroke: #0b6e99 } path.b { stroke: #d9822b }
 @media (prefers-color-scheme: dark) {
-  text { fill: #ddd } .quiet { fill: #999 } .grid { stroke: #444 }
-  .a { fill: #4fb3d9 } .b { fill: #f0a35e } path.a { stroke: #4fb3d9 } path.b { stroke: #f0a35e }
+  text { fill: #ddd } .quiet { fill: #999 }
+  .a { fill: #4fb3d9 } .b { fill: #f0a35e }
 }
 </style>"""
 
@@ -42,15 +35,6 @@ class Bars:
     name: str
     ours: float
     theirs: float
-
-
-@dataclass(frozen=True, slots=True)
-class Lines:
-    """A pair of lines over the same x; the points are in the order of x."""
-
-    name: str
-    ours: Sequence[tuple[float, float]]
-    theirs: Sequence[tuple[float, float]]
 
 
 def bar_chart(title: str, unit: str, bars: Sequence[Bars], *, digits: int = 0) -> str:
@@ -68,33 +52,6 @@ def bar_chart(title: str, unit: str, bars: Sequence[Bars], *, digits: int = 0) -
     return _svg(parts, 62 + len(bars) * GROUP)
 
 
-def line_chart(title: str, x_unit: str, y_unit: str, panels: Sequence[Lines]) -> str:
-    """Return one panel for each pair of lines, beside each other. Each has a scale of its own."""
-    parts = _head(title, f"{y_unit}; lower is better")
-    width = WIDTH / len(panels)
-    for at, lines in enumerate(panels):
-        parts += _panel(lines, x_unit, left=at * width + MARGIN, right=(at + 1) * width - 8)
-    return _svg(parts, BOTTOM + 44)
-
-
-def _panel(lines: Lines, x_unit: str, *, left: float, right: float) -> list[str]:
-    points = [*lines.ours, *lines.theirs]
-    last, top = max(x for x, _ in points), _round_up(max(y for _, y in points))
-    parts = []
-    for step in range(TICKS + 1):
-        y = BOTTOM - PLOT_HEIGHT * step / TICKS
-        parts.append(f'<line class="grid" x1="{left:.1f}" x2="{right:.1f}" y1="{y:.1f}" y2="{y:.1f}"/>')
-        parts.append(_text(left - 6, y + 4, f"{top * step / TICKS:,.4g}", kind="quiet", anchor="end"))
-    for kind, line in (("b", lines.theirs), ("a", lines.ours)):
-        drawn = [f"{left + x / last * (right - left):.1f} {BOTTOM - PLOT_HEIGHT * y / top:.1f}" for x, y in line]
-        parts.append(f'<path class="{kind}" d="M{" L".join(drawn)}"/>')
-    parts.append(_text(left, BOTTOM + 18, "0", kind="quiet"))
-    shown = f"{last:,.0f}" if last >= 100 else f"{last:.3g}"
-    parts.append(_text(right, BOTTOM + 18, f"{shown} {x_unit}", kind="quiet", anchor="end"))
-    parts.append(_text((left + right) / 2, BOTTOM + 36, lines.name, anchor="middle"))
-    return parts
-
-
 def _head(title: str, unit: str) -> list[str]:
     """Return the title, and which colour is whose."""
     parts = [_text(0, 16, title, kind="title"), _text(0, 38, unit, kind="quiet")]
@@ -107,16 +64,6 @@ def _head(title: str, unit: str) -> list[str]:
 
 def _text(x: float, y: float, text: str, *, kind: str = "", anchor: str = "start") -> str:
     return f'<text class="{kind}" x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}">{escape(text)}</text>'
-
-
-def _round_up(value: float) -> float:
-    """Return the next number of the kind 1, 2, 4 or 8 times a power of ten: four ticks divide it well."""
-    power = 1e-3
-    while True:
-        for factor in (1, 2, 4, 8):
-            if factor * power >= value:
-                return factor * power
-        power *= 10
 
 
 def _svg(parts: list[str], height: float) -> str:

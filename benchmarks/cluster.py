@@ -18,6 +18,7 @@ from benchmarks import messages
 from benchmarks.access import OPEN, Access
 from benchmarks.member import Contender, Member, member_command, wait_until_healthy
 from benchmarks.process import BenchError, end_process, start_process
+from benchmarks.relay import relay
 from benchmarks.requests import H2loadReads, H2loadWrites
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking, check_equal
 from etcdkit.pb import rpc_pb2
@@ -78,10 +79,14 @@ class Cluster:
 
 
 @contextmanager
-def running_cluster(contender: Contender, folder: Path, access: Access = OPEN) -> Iterator[Cluster]:
-    """Start three members without data, and end them afterwards."""
-    peer_ports = {name: free_port() for name in NAMES}
+def running_cluster(
+    contender: Contender, folder: Path, access: Access = OPEN, *, delay_seconds: float = 0.0
+) -> Iterator[Cluster]:
+    """Start three members without data, and end them afterwards. What they send each other takes `delay_seconds`."""
+    peer_ports = own_ports = {name: free_port() for name in NAMES}
     with ExitStack() as running:
+        if delay_seconds:
+            peer_ports = {name: running.enter_context(relay(own_ports[name], delay_seconds)) for name in NAMES}
         started = []
         begin = time.monotonic()
         for name in NAMES:
@@ -89,6 +94,7 @@ def running_cluster(contender: Contender, folder: Path, access: Access = OPEN) -
             home = folder / name
             home.mkdir()
             command = member_command(contender, home, name=name, port=port, peer_ports=peer_ports, access=access)
+            command.append(f"--listen-peer-urls={access.peer_scheme}://127.0.0.1:{own_ports[name]}")
             log = running.enter_context((home / "log").open("ab"))
             process = start_process(command, log=log)
             running.callback(end_process, process)

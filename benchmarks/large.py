@@ -30,7 +30,6 @@ COUNTS: Final = 5
 QUIET_SECONDS: Final = 5.0
 PAUSE_SECONDS: Final = 1.0
 TIMEOUT_SECONDS: Final = 600.0
-CURVE_POINTS: Final = 60
 PAUSE_MS_MAX: Final = 20.0
 
 Work = dict[str, Callable[[], object]]
@@ -164,20 +163,8 @@ def read_calls(file: Path) -> Calls:
 def _put_samples(puts: Calls, stretches: Stretches) -> dict[str, Sample]:
     samples = {}
     for name, (p99, longest) in PUT_ROWS.items():
-        begin, end = stretches.times[name]
         within = stretches.calls_within(name, puts)
         ranked = sorted(ms for _, ms in within)
         samples[p99.name] = Sample(value=ranked[len(ranked) * 99 // 100])
-        samples[longest.name] = Sample(value=ranked[-1], curve=make_curve(within, end - begin))
+        samples[longest.name] = Sample(value=ranked[-1])
     return samples
-
-
-def make_curve(puts: Calls, seconds: float) -> tuple[tuple[float, float], ...]:
-    """Return the longest put under way at each of some moments, in milliseconds; `puts` are (begin, milliseconds)."""
-    step = seconds / CURVE_POINTS
-    longest = [0.0] * CURVE_POINTS
-    for begin, ms in puts:
-        first, last = int(begin / step), int((begin + ms / 1000) / step)
-        for at in range(max(first, 0), min(last + 1, CURVE_POINTS)):
-            longest[at] = max(longest[at], ms)
-    return tuple([(at * step, ms) for at, ms in enumerate(longest)])

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import statistics
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from benchmarks import messages
@@ -50,7 +50,8 @@ class Paced:
 
     rounds_max = None
     rows = (
-        cost_row("paced-cpu", "paced: CPU for a request, all members", "ms", 0.6),
+        cost_row("paced-cpu", "paced: CPU for a request, all members", "ms", 0.8),
+        cost_row("paced-get", "paced: CPU for a request if all are gets", "ms", 0.75),
         cost_row("paced-p50", "paced: latency, p50", "ms", 0.75),
         cost_row("paced-p99", "paced: latency, p99", "ms", 0.75),
         cost_row("paced-idle", "paced: CPU while no request comes, all members", "ms/s", 0.7),
@@ -83,10 +84,17 @@ class Paced:
             time.sleep(bench.seconds(IDLE_SECONDS))
             idle_ms = (cluster.cpu_seconds() - before) / (time.monotonic() - began) * 1e3
             memories = [memory_of(member.pid) for member in cluster.members]
+        gets = replace(job, only_gets=True, requests=job.requests // 2)
+        with ready_client("paced", gets) as client:
+            before = cluster.cpu_seconds()
+            answered = len(client.run().times)
+            get_ms = (cluster.cpu_seconds() - before) / gets.requests * 1e3
+        check_equal("responses to gets", expected=gets.requests, found=answered)
         check_equal("responses", expected=job.requests, found=len(outcome.times))
         percentiles = statistics.quantiles(outcome.times, n=100, method="inclusive")
         samples = (
             Sample(value=cpu_ms, client_busy=outcome.client_busy),
+            Sample(value=get_ms),
             Sample(value=percentiles[49] * 1e3),
             Sample(value=percentiles[98] * 1e3),
             Sample(value=idle_ms),

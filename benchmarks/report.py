@@ -12,11 +12,8 @@ from benchmarks.catalogue import matches
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 
-# --write replaces the text between these lines in docs/benchmarks.md, and nothing else.
-BEGIN: Final = "<!-- begin of what `make bench ARGS=--write` writes -->"
-END: Final = "<!-- end of what `make bench ARGS=--write` writes -->"
-# The groups of rows that have a part of their own there, which `--only GROUP --write` replaces.
-GROUPS: Final = ("real", "busy", "large")
+# The groups of rows that docs/benchmarks.md shows. --write replaces the text between their marks, and nothing else.
+GROUPS: Final = ("real", "busy")
 # One member, so that all CPU time is that of one process.
 CORE_ROWS: Final = {"put-100x10": "writes", "range-linearizable": "linearizable reads"}
 # Above this value the client uses all of its core, and limits the result.
@@ -162,36 +159,22 @@ def cores_table(run: Run) -> str:
     return "\n".join(lines)
 
 
-def documents(run: Run, about: list[str], groups: list[str]) -> list[str]:
-    """Return the generated parts of docs/benchmarks.md for a run of these groups, or of all rows without any."""
-    return [document(run, about, group) for group in groups or ("", "real", "busy")]
-
-
-def document(run: Run, about: list[str], group: str = "") -> str:
-    """Return one generated part: that of a group, or the long table."""
-    if group:
-        results = [result for result in run.results if matches(result.row, group)]
-    else:
-        results = [result for result in run.results if not matches(result.row, "real")]
-    run = dataclasses.replace(run, results=results, capacities=[] if group else run.capacities)
-    begin, end = marks(group)
-    parts = [
-        begin,
-        f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.\n"
-        + ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2)),
-        markdown(table(run)),
-        "\n".join(f"- {line}" for line in notes(run)),
-        "![etcdkit relative to etcd](benchmarks/headline.svg)" if group == "real" else "",
-        cores_table(run) if group == "busy" else "",
-        end,
+def documents(run: Run, about: list[str]) -> list[str]:
+    """Return the generated parts of docs/benchmarks.md. Targets and remarks on the run stay in the terminal."""
+    facts = ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2))
+    real, busy = (
+        markdown(table(dataclasses.replace(run, results=[one for one in run.results if matches(one.row, group)])))
+        for group in GROUPS
+    )
+    parts = {
+        "run": f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.\n{facts}",
+        "real": real,
+        "busy": f"{busy}\n\n{cores_table(run)}",
+    }
+    return [
+        f"<!-- begin of {name}: `make bench ARGS=--write` -->\n\n{text}\n\n<!-- end of {name} -->"
+        for name, text in parts.items()
     ]
-    return "\n\n".join(part for part in parts if part)
-
-
-def marks(group: str) -> tuple[str, str]:
-    """Return the lines before and after a generated part."""
-    arguments = f'ARGS="--only {group} --write"' if group else "ARGS=--write"
-    return BEGIN.replace("ARGS=--write", arguments), END.replace("ARGS=--write", arguments)
 
 
 def write_document(path: Path, written: str) -> None:

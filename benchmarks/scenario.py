@@ -47,8 +47,6 @@ class Sample:
     # The client's use of its core; near 1.0 the client is the limit, not the server.
     client_busy: float | None = None
     anonymous_mib: float | None = None
-    # For a chart: (x, y) in the order of x.
-    curve: tuple[tuple[float, float], ...] = ()
 
 
 class Workbench:

@@ -45,18 +45,18 @@ def plan(job: PacedJob) -> tuple[list[Request], list[Request]]:
     rng = random.Random(1)
     keys = [(at, prefix_of(at) + b"%d" % n) for n in range(KEYS_PER_CONNECTION) for at in range(job.connections)]
 
-    def requests(chosen: list[tuple[int, bytes]], *, has_gets: bool) -> list[Request]:
+    def requests(chosen: list[tuple[int, bytes]], *, is_measured: bool) -> list[Request]:
         made, due = [], 0.0
         for number, (connection, key) in enumerate(chosen):
             due += rng.expovariate(job.requests_per_second)
-            if has_gets and number % 2:
+            if is_measured and (job.only_gets or number % 2):
                 made.append(Request(due, connection, messages.RANGE_PATH, messages.range_one(key, serializable=False)))
             else:
                 value = rng.randbytes(rng.randint(VALUE_BYTES_MIN, VALUE_BYTES_MAX))
                 made.append(Request(due, connection, messages.TXN_PATH, messages.update(key, value)))
         return made
 
-    return requests(keys, has_gets=False), requests(rng.choices(keys, k=job.requests), has_gets=True)
+    return requests(keys, is_measured=False), requests(rng.choices(keys, k=job.requests), is_measured=True)
 
 
 async def wait_sent(

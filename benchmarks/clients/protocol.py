@@ -84,6 +84,7 @@ class PacedJob:
     connections: int
     requests_per_second: int
     requests: int
+    only_gets: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

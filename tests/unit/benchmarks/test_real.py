@@ -10,6 +10,7 @@ from benchmarks import catalogue, pictures, report
 from benchmarks.__main__ import DOCUMENT
 from benchmarks.clients.paced import plan
 from benchmarks.clients.protocol import PacedJob
+from benchmarks.distance import Distance
 from benchmarks.member import OUR_FLAGS_VARIABLE, Contender, member_command
 from benchmarks.messages import TXN_PATH
 from benchmarks.real import LargeValues, Paced, WatchDelay
@@ -42,6 +43,14 @@ def test_each_row_gets_a_figure(tmp_path, scenario):
     assert all(sample.value > 0 for name, sample in samples.items() if "idle" not in name)
 
 
+@pytest.mark.slow
+def test_no_request_at_a_distance_is_faster_than_a_round_trip(tmp_path):
+    samples = Distance().measure(Workbench(tmp_path, quick=True), Contender.OURS)
+
+    assert list(samples) == [row.name for row in Distance.rows]
+    assert all(sample.value >= 10 for sample in samples.values())
+
+
 def test_our_flags_reach_only_our_members(tmp_path, monkeypatch):
     monkeypatch.setenv(OUR_FLAGS_VARIABLE, "--log-outputs={folder}/out --pre-vote")
     monkeypatch.setenv("ETCDKIT_REFERENCE_BIN", str(Contender.OURS.executable.parent))
@@ -52,16 +61,16 @@ def test_our_flags_reach_only_our_members(tmp_path, monkeypatch):
     assert ours == [*theirs, f"--log-outputs={tmp_path}/out", "--pre-vote"]
 
 
-@pytest.mark.parametrize("groups", [["real", "busy"], []])
-def test_tables_and_chart_are_written_into_the_document(tmp_path, groups):
+def test_tables_and_chart_are_written_into_the_document(tmp_path):
+    groups = list(report.GROUPS)
     run = Run(rounds=1, results=[Result(row=row) for one in catalogue.select(groups) for row in one.rows])
     for result in run.results:
         result.samples[Contender.OURS] = [Sample(value=40_000.0, server_cpu_us=25.0)]
         result.samples[Contender.ETCD] = [Sample(value=10_000.0, server_cpu_us=125.0)]
     path = shutil.copy(DOCUMENT, tmp_path / "benchmarks.md")
-    for part in report.documents(run, ["machine: one"], groups):
+    for part in report.documents(run, ["machine: one"]):
         report.write_document(path, part)
-    text, chart = path.read_text(), pictures.draw(run)["headline.svg"]
+    text, chart = path.read_text(), pictures.draw(run)
 
     assert text.count("| paced: latency, p99 | 40,000 | 10,000 |") == 1
     assert "| writes | 40,000 | 125.0 | 5.0 |" in text

@@ -92,10 +92,11 @@ def test_a_busy_host_is_told_of() -> None:
 
 def test_only_the_written_part_of_the_document_changes(tmp_path: Path) -> None:
     path = tmp_path / "benchmarks.md"
-    path.write_text(f"before\n{report.BEGIN}\nold\n{report.END}\nafter\n")
-    run = Run(rounds=1, results=[result(QUICKER, [200.0], [100.0])])
+    *_, busy = report.documents(Run(rounds=1, results=[result(QUICKER, [200.0], [100.0])]), ["machine: one"])
+    begin, *_, end = busy.splitlines()
+    path.write_text(f"before\n{begin}\nold\n{end}\nafter\n")
 
-    report.write_document(path, report.document(run, ["machine: one"]))
+    report.write_document(path, busy)
 
     text = path.read_text()
     assert text.startswith("before\n") and text.endswith("\nafter\n")
