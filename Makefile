@@ -7,7 +7,9 @@ ARGS ?=
 SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
-UNIT_TESTS = tests/unit -m "not slow"
+UNIT_TESTS = tests/unit --part=unit
+# The verdicts on certificates are slow, but they depend on the ssl module of each Python.
+NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
 # Between them they use every library that the product depends on.
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
 	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
@@ -62,7 +64,7 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 
 ### More tests; CI runs the first three after `make check` and `make test`
 
-test-rest: dev        ## the slow rest (tests/rest.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
+test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml admits
@@ -70,7 +72,7 @@ test-lowest: dev      ## the tests that use libraries, with the lowest version o
 	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
 
 test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
-	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(UNIT_TESTS) $(ARGS); \
+	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(NEWEST_TESTS) $(ARGS); \
 	else [ $$? = 3 ]; fi
 
 test-all:             ## test, then test-rest

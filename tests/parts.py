@@ -1,9 +1,10 @@
-"""A pytest plugin that divides the tests in two: `--part=quick` is `make test`, `--part=rest` is `make test-rest`.
+"""A pytest plugin that selects tests by slow.txt: `--part` is `unit`, `quick` (`make test`) or `rest`.
 
 Rules
-  * rest.txt names the rest. Every other test is quick, so a new test runs in `make test`.
+  * The rest is the section [test-rest]. Every other test is quick, so a new test runs in `make test`.
+  * `unit` also leaves out the section [test]. It keeps a listed file that the command line names.
   * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
-  * Files of the rest start in the order of rest.txt, so that no long file is left for the end.
+  * Files of the rest start in the order of slow.txt, so that no long file is left for the end.
   * Without `--part`, pytest runs what it is given.
 """
 
@@ -19,12 +20,19 @@ FILES_SHOWN = 30
 
 
 def add_option(parser: pytest.Parser) -> None:
-    parser.addoption("--part", choices=("quick", "rest"), help="only this part of the tests: see tests/rest.txt")
+    parser.addoption("--part", choices=("unit", "quick", "rest"), help="only a part of the tests: see tests/slow.txt")
 
 
-def read_rest(root: Path) -> list[str]:
-    lines = [line.partition("#")[0].strip() for line in (root / "tests" / "rest.txt").read_text().splitlines()]
-    return [line for line in lines if line]
+def read_slow(root: Path) -> dict[str, list[str]]:
+    """Return the entries of each section."""
+    sections: dict[str, list[str]] = {}
+    for line in (root / "tests" / "slow.txt").read_text().splitlines():
+        entry = line.partition("#")[0].strip()
+        if entry.startswith("["):
+            entries = sections.setdefault(entry.strip("[]"), [])
+        elif entry:
+            entries.append(entry)
+    return sections
 
 
 def covers(entry: str, test: str) -> bool:
@@ -35,9 +43,16 @@ def covers(entry: str, test: str) -> bool:
 class Part:
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
-        self._is_rest = config.getoption("part") == "rest"
-        self._rest = read_rest(config.rootpath) + (config.cache.get(SKIPPED, []) if self._is_rest else [])
-        self._files = [entry.partition("::")[0] for entry in self._rest]
+        self._part = config.getoption("part")
+        self._is_rest = self._part == "rest"
+        slow = read_slow(config.rootpath)
+        # The rest runs these, and the other parts leave them out.
+        self._listed = slow["test-rest"]
+        if self._part == "unit":
+            self._listed = [entry for entry in self._listed + slow["test"] if entry not in config.args]
+        if self._is_rest:
+            self._listed += config.cache.get(SKIPPED, [])
+        self._files = [entry.partition("::")[0] for entry in self._listed]
         self._skipped = []
         self._seconds = Counter()  # by file
 
@@ -46,14 +61,14 @@ class Part:
         path = collection_path.relative_to(self._config.rootpath).as_posix()
         if self._is_rest:
             return None if any(covers(file, path) or covers(path, file) for file in self._files) else True
-        return True if path in self._rest else None
+        return True if path in self._listed else None
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         chosen, others = [], []
         for item in items:
-            is_rest = any(covers(entry, item.nodeid) for entry in self._rest)
-            (chosen if is_rest == self._is_rest else others).append(item)
+            is_listed = any(covers(entry, item.nodeid) for entry in self._listed)
+            (chosen if is_listed == self._is_rest else others).append(item)
         self._config.hook.pytest_deselected(items=others)
         items[:] = sorted(chosen, key=self._place_of_file) if self._is_rest else chosen
 
@@ -76,5 +91,5 @@ class Part:
 
     def pytest_sessionfinish(self) -> None:
         # With xdist, only the controlling process has seen all reports.
-        if not self._is_rest and not hasattr(self._config, "workerinput"):
+        if self._part == "quick" and not hasattr(self._config, "workerinput"):
             self._config.cache.set(SKIPPED, sorted(set(self._skipped)))

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.watch import Watcher
@@ -15,8 +13,6 @@ from tests.clients.api_server import COMPACT_KEY, Compactor, Conflict, Page, Sto
 from tests.compat.both import run_on_both
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd
-
-pytestmark = pytest.mark.slow
 
 
 def told(pair: KeyValue | None) -> str:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import threading
 from pathlib import Path
 
-import pytest
-
 from etcdkit.client.rpc.client import RpcClient
 from tests.clients.api_server import Storage
 from tests.clients.controllers import LAST, OBJECTS, Controller, Lister, Reflector, Rival, Worker, wait_steps
@@ -14,7 +12,6 @@ from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
 MEMBERS = 3
 STEPS_BETWEEN_FAULTS = 25
 

@@ -23,7 +23,6 @@ from tests.clients.machine import NAMESPACE, as_a_user
 from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.reference import REPOSITORY, clean_environment
 
-pytestmark = pytest.mark.slow
 CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
 SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"
 USER: Final = "nobody"  # in place of the user that the image creates

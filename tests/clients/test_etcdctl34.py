@@ -4,16 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.clients.machine import UNPACKED, need
 from tests.clients.running import run_program
 from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
-
-pytestmark = pytest.mark.slow
 
 
 def find_etcdctl() -> Path | None:

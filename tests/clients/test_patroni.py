@@ -20,7 +20,6 @@ from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
 LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
 
 

@@ -6,7 +6,6 @@ import threading
 from functools import partial
 from pathlib import Path
 
-import pytest
 import yaml
 
 from etcdkit.base.errors import EtcdError
@@ -19,7 +18,6 @@ from tests.compat.test_contrib import RULES, panel_expressions
 from tests.ours import ours_binary
 from tests.reference_cluster import start_reference_cluster
 
-pytestmark = pytest.mark.slow
 # They say that the machine is slow, which one full of tests may be.
 OF_SPEED = {f"Etcdkit{name}" for name in ("CallsSlow", "PeersSlow", "HeartbeatsLate", "DiskSyncSlow", "DiskCommitSlow")}
 CALLS_PAUSE_SECONDS = 0.05

@@ -5,14 +5,11 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from tests.clients.environments import python_environment
 from tests.clients.running import PROGRAMS, run_program, run_program_on_both
 from tests.compat.both import run_on_both
 from tests.reference import RunningEtcd, clean_environment, reference_binary
 
-pytestmark = pytest.mark.slow
 AETCD = "aetcd", "aetcd==1.0.0", "grpcio==1.80.0"
 
 

@@ -13,7 +13,6 @@ from tests.clients.machine import NAMESPACE, as_a_user
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment, reference_binary
 
-pytestmark = pytest.mark.slow
 # Where the unit expects the program, and its state: here they are elsewhere.
 PROGRAM, STATE = "/opt/etcdkit/bin/etcd", "/var/lib/etcd"
 

@@ -12,7 +12,6 @@ from tests.clients.running import PROGRAMS, node_with, run_program, run_program_
 from tests.compat.test_v2_keys_real import find_etcd34
 from tests.ours import ours_binary
 
-pytestmark = pytest.mark.slow
 FLAGS = ("--enable-v2",)
 
 

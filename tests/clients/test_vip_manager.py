@@ -20,7 +20,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
 
-pytestmark = pytest.mark.slow
 ADDRESS = "192.168.10.50"
 LEADER_KEY = "/service/demo/leader"
 

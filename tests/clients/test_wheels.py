@@ -21,8 +21,6 @@ import pytest
 from tests.patience import INSTALL_SECONDS
 from tests.reference import REPOSITORY, reference_binary
 
-pytestmark = pytest.mark.slow
-
 FOLDER: Final = os.environ.get("ETCDKIT_WHEELS", "")
 WHEELS: Final = sorted((REPOSITORY / FOLDER).glob("*.whl")) if FOLDER else [None]
 

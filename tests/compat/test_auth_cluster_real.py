@@ -14,8 +14,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import ClusterMember, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 STEPS = 300
 
 

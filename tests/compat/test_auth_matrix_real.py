@@ -7,8 +7,6 @@ import json
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.auth_matrix import (
@@ -28,8 +26,6 @@ from tests.compat.both import Both, path_of, run_on_both
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 Cells = dict[tuple[str, bytes], tuple[int, str]]
 STREAMS: Final = ("Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot", "/v3electionpb.Election/Observe")

@@ -18,8 +18,6 @@ from tests.compat.both import run_on_both
 from tests.ours import ours_binary
 from tests.reference import RunningEtcd, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 STEPS_PER_SEED: Final = 700
 SEEDS: Final = (1, 2)
 

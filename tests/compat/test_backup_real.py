@@ -52,7 +52,6 @@ def metric(folder: Path, name: str) -> float:
     return next(float(line.split()[1]) for line in lines if line.startswith(f"etcd_backup_{name} "))
 
 
-@pytest.mark.slow
 def test_old_archives_go_when_a_good_new_one_is_there(server: RunningEtcd, tmp_path: Path) -> None:
     folder = tmp_path / "backups"
     # The first endpoint does not answer, so the second one is asked.
@@ -77,7 +76,6 @@ def test_old_archives_go_when_a_good_new_one_is_there(server: RunningEtcd, tmp_p
     assert metric(folder, "newest_revision") == kept[-1].revision
 
 
-@pytest.mark.slow
 def test_with_every_it_goes_on(server: RunningEtcd, tmp_path: Path) -> None:
     command = [str(ours_binary("etcdctl")), f"--endpoints={server.endpoint}", "snapshot", "save", "--every=10ms"]
     process = subprocess.Popen(
@@ -93,7 +91,6 @@ def test_with_every_it_goes_on(server: RunningEtcd, tmp_path: Path) -> None:
     assert 3 <= len(list_archives(tmp_path)) <= 4
 
 
-@pytest.mark.slow
 def test_the_last_member_of_a_lost_majority_gives_a_snapshot(tmp_path: Path) -> None:
     with start_reference_cluster(tmp_path, 2) as cluster:
         last, lost = cluster.members
@@ -128,7 +125,6 @@ def test_systemd_takes_the_units(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
-@pytest.mark.slow
 def test_the_unit_s_command_makes_an_archive(server: RunningEtcd, tmp_path: Path) -> None:
     lines = (UNITS / "etcd-backup.service").read_text().splitlines()
     program, *words = next(line for line in lines if line.startswith("ExecStart=")).partition("=")[2].split()
@@ -137,7 +133,6 @@ def test_the_unit_s_command_makes_an_archive(server: RunningEtcd, tmp_path: Path
     assert (done.returncode, len(list_archives(tmp_path / "etcd-backup"))) == (0, 1)
 
 
-@pytest.mark.slow
 def test_an_archive_is_sound_and_shows_its_keys(server: RunningEtcd, tmp_path: Path) -> None:
     """With history that was compacted, a deletion, leases, users and roles."""
     lease = ctl(server.endpoint, "lease", "grant", "10000").stdout.split()[1]

@@ -26,8 +26,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
 IN_TXN = pb.TxnRequest(failure=[pb.RequestOp(request_range=UNKNOWN_ORDER)])
 FAULTY_PUT = pb.RequestOp(request_put=pb.PutRequest(key=b"missing", ignore_value=True, lease=9))

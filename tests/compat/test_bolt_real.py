@@ -31,8 +31,6 @@ from tests.exports import export_to_file
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 KEYS = 20_000
 PER_TXN = 100
 LEASE_ID = 0x1234_5678_9ABC_DEF0

@@ -11,8 +11,6 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-import pytest
-
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import MAINTENANCE_ALARM
 from etcdkit.pb import rpc_pb2 as rpc
@@ -21,7 +19,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
 
-@pytest.mark.slow
 def test_failures_are_counted_alike_and_an_interrupt_ends_the_load(tmp_path: Path) -> None:
     with start_reference_etcd(tmp_path) as server, RpcClient([server.endpoint]) as client:
         member = client.cluster.member_list().members[0].ID

@@ -12,8 +12,6 @@ from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, reference_binary
 
-pytestmark = pytest.mark.slow
-
 RANGES: Final[tuple[tuple[dict[str, str], list[str]], ...]] = (
     ({"key": "a"}, ["a"]),
     ({"key": "b", "range_end": "d"}, ["b", "d"]),

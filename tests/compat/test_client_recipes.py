@@ -47,8 +47,6 @@ from tests.clients.waiting import wait_until
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
-pytestmark = pytest.mark.slow
-
 TTL = 600
 
 

@@ -5,14 +5,10 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
-
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.testing import EtcdServer
 from tests.clients.machine import go_etcd
 from tests.patience import PATIENCE_SECONDS
-
-pytestmark = pytest.mark.slow
 
 
 def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():

@@ -20,8 +20,6 @@ from tests.compat.test_auth_matrix_real import ask_stream
 from tests.compat.test_tls_real import SecureEtcd
 from tests.patience import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.slow
-
 # Common names; passless can log in no other way, and nobody has no name at all.
 NAMES: Final = ("reader", "writer", "root", "passless", "unheard-of", "")
 # A token beside the certificate, which counts more, whoever shows it.

@@ -16,8 +16,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.base.errors import UNAVAILABLE
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
@@ -26,8 +24,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
 from tests.reference_cluster import ClusterMember, RunningCluster
-
-pytestmark = pytest.mark.slow
 
 CONNECTION_LOST: Final = (UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost")
 PIECE_BYTES: Final = 65536

@@ -18,8 +18,6 @@ from tests.compat.directories import State, look, save_snapshot, write
 from tests.ours import ours_binary
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 MANY_SNAPSHOTS: Final = ("--snapshot-count=50",)
 NO_SNAPSHOT: Final = ("--snapshot-count=100000",)
 

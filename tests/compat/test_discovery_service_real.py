@@ -25,8 +25,6 @@ from tests.reference import (
     wait_until_healthy,
 )
 
-pytestmark = pytest.mark.slow
-
 SERVICE: Final = "http://10.0.0.9:2379"
 NAMES: Final = ("m1", "m2", "m3")
 

@@ -20,8 +20,6 @@ from tests.compat.mixed import move_leader, start_mixed_cluster
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, wait_until_healthy
 
-pytestmark = pytest.mark.slow
-
 VALIDATE, ENABLE, CANCEL = pb.DowngradeRequest.VALIDATE, pb.DowngradeRequest.ENABLE, pb.DowngradeRequest.CANCEL
 CHECK: Final = "--experimental-downgrade-check-time=50ms"
 VERSIONS: Final = (

@@ -27,8 +27,6 @@ from tests.compat.both import Both, Client, path_of, run_on_both
 from tests.ours import ours_binary
 from tests.reference import RunningEtcd, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 Status = tuple[int, str]
 REQUEST_BYTES_MAX: Final = 1_572_864
 MESSAGE_BYTES_MAX: Final = REQUEST_BYTES_MAX + 512 * 1024

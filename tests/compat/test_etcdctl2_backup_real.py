@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-import pytest
-
 from tests.clients.machine import UNPACKED
 from tests.compat.test_etcdctl2_real import API_2, ctl, programs, start
 from tests.compat.test_etcdctl_real import Line, Outcome, run
@@ -15,7 +13,6 @@ from tests.reference import RunningEtcd, start_reference_etcd
 
 __all__ = ["programs"]  # a fixture
 
-pytestmark = pytest.mark.slow
 
 # More than a snapshot of the log holds.
 KEY_COUNT = 15

@@ -25,8 +25,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 API_2: Final = {"ETCDCTL_API": "2"}
 # A busy machine may be slow; what must fail of a time-out says so on its own line.
 PATIENT: Final = f"--timeout={PATIENCE_SECONDS}s --total-timeout={PATIENCE_SECONDS}s"

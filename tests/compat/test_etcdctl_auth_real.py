@@ -11,12 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from tests.compat.test_etcdctl_real import OURS, Line, Outcome, lines, real, run
 from tests.reference import free_port, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 USERS: Final = [
     *lines("""

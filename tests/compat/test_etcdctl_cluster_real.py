@@ -193,13 +193,11 @@ def check_equal(line: Line, endpoints: str) -> None:
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", ARGUMENTS, ids=str)
 def test_wrong_arguments_are_refused_alike(line: Line, cluster: RunningCluster) -> None:
     check_equal(line, cluster.endpoints)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", READS, ids=str)
 def test_several_endpoints_are_asked_and_printed_alike(line: Line, cluster: RunningCluster, tmp_path: Path) -> None:
     cluster.ctl("defrag")
@@ -207,14 +205,12 @@ def test_several_endpoints_are_asked_and_printed_alike(line: Line, cluster: Runn
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", HEALTH, ids=str)
 def test_health_is_told_of_each_endpoint_whoever_answers_first(line: Line, cluster: RunningCluster) -> None:
     expected, actual = (sort_by_endpoint(outcome) for outcome in both(line, cluster.endpoints))
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", CHANGES, ids=str)
 def test_members_are_added_alike(line: Line, cluster: RunningCluster) -> None:
     seen = []
@@ -229,7 +225,6 @@ def test_members_are_added_alike(line: Line, cluster: RunningCluster) -> None:
     assert seen[0] == seen[1], f"\nreal {seen[0]}\nours {seen[1]}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", TO_A_LEARNER, ids=str)
 def test_a_member_is_changed_and_removed_alike(line: Line, cluster: RunningCluster) -> None:
     seen = []
@@ -244,7 +239,6 @@ def test_a_member_is_changed_and_removed_alike(line: Line, cluster: RunningClust
     assert seen[0] == seen[1], f"\nreal {seen[0]}\nours {seen[1]}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", MOVES, ids=str)
 def test_leadership_is_moved_alike(line: Line, cluster: RunningCluster) -> None:
     ids = cluster.member_ids()
@@ -262,14 +256,12 @@ def test_leadership_is_moved_alike(line: Line, cluster: RunningCluster) -> None:
     assert seen[0] == seen[1]
 
 
-@pytest.mark.slow
 def test_leadership_is_not_moved_without_the_leader(cluster: RunningCluster) -> None:
     leader = cluster.leader()
     others = ",".join(member.endpoint for member in cluster.members if member is not leader)
     check_equal(Line(f"move-leader {cluster.member_ids()[leader.name]:x}"), others)
 
 
-@pytest.mark.slow
 def test_what_member_add_prints_starts_the_new_member_and_promote_lets_it_vote(tmp_path: Path) -> None:
     """The lines behind `member add` are the environment of the member's first start."""
     with start_reference_cluster(tmp_path, 1) as cluster:
@@ -301,7 +293,6 @@ def wait_for_learner(cluster: RunningCluster) -> None:
     cluster.wait_until(lambda: not unstarted(cluster))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("stopped", [0, 2])
 def test_a_stopped_member_is_reported_alike(stopped: int, cluster: RunningCluster) -> None:
     cluster.members[stopped].stop()

@@ -25,8 +25,6 @@ from tests.compat.test_etcdctl_real import OURS, Line, Outcome, real, run
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:

@@ -557,31 +557,26 @@ def check_equal(line: Line, endpoint: str | None) -> None:
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", TREE, ids=str)
 def test_words_and_flags_are_understood_alike(line: Line) -> None:
     check_equal(line, None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", ARGUMENTS, ids=str)
 def test_wrong_arguments_are_refused_alike(line: Line, seeded: RunningEtcd) -> None:
     check_equal(line, seeded.endpoint)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", READS, ids=str)
 def test_answers_are_printed_alike(line: Line, seeded: RunningEtcd) -> None:
     check_equal(line, seeded.endpoint)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", TRANSACTIONS + INTERACTIVE_WATCHES, ids=str)
 def test_standard_input_is_understood_alike(line: Line, seeded: RunningEtcd) -> None:
     check_equal(line, seeded.endpoint)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", DEAD, ids=str)
 def test_a_dead_endpoint_is_reported_alike(line: Line) -> None:
     check_equal_in_vain(line, f"127.0.0.1:{free_port()}", ("200ms", "10s"))
@@ -602,7 +597,6 @@ def check_equal_in_vain(
     raise AssertionError(f"{line}\nreal {expected}\nours {actual}")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["{dead},{alive}", "{alive},{dead}", "http://{alive}", "{alive} --endpoints={dead}"])
 def test_a_living_endpoint_is_found_among_dead_ones(form: str, seeded: RunningEtcd) -> None:
     endpoints = form.format(dead=f"127.0.0.1:{free_port()}", alive=seeded.endpoint)
@@ -624,13 +618,11 @@ WATCHES: Final = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("line", "count"), WATCHES, ids=str)
 def test_events_are_printed_alike(line: Line, count: int, seeded: RunningEtcd) -> None:
     assert watch(real(), line, seeded.endpoint, count) == watch(OURS, line, seeded.endpoint, count)
 
 
-@pytest.mark.slow
 def test_interactive_watches_print_events_and_progress_alike(seeded: RunningEtcd) -> None:
     line = Line("watch -i", stdin=b"watch foo --rev=2\n")
     expected, actual = (watch(command, line, seeded.endpoint, 4, then=(3, b"progress\n")) for command in (real(), OURS))
@@ -675,7 +667,6 @@ DESCRIPTIONS: Final = lines("""
 """)
 
 
-@pytest.mark.slow
 def test_snapshots_are_equal_and_described_alike(seeded: RunningEtcd, tmp_path: Path) -> None:
     theirs, mine = tmp_path / "theirs.db", tmp_path / "mine.db"
     assert run(real(), Line(f"snapshot save {theirs}"), seeded.endpoint).code == 0
@@ -796,7 +787,6 @@ EXPIRING: Final = [
 ]
 
 
-@pytest.mark.slow
 def test_writes_have_the_same_effects_and_answers(tmp_path: Path) -> None:
     ports = (free_port(), free_port())
     expected = play(real(), tmp_path / "real", ports)

@@ -18,8 +18,6 @@ from tests.compat.directories import look, save_snapshot, write
 from tests.ours import ours_binary
 from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 V2: Final = "--enable-v2"
 
 

@@ -21,8 +21,6 @@ from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
 from tests.reference import clean_environment, reference_binary, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 
 def newer(program: str) -> Path:
     return go_etcd("3.6.17") / program

@@ -227,14 +227,12 @@ def both(line: str, files: Path, tmp_path: Path, *, tool: str = "etcdutl") -> tu
     return run(theirs, line, files, tmp_path / "theirs"), run(ours, line, files, tmp_path / "ours")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", WORDS + STATUS)
 def test_words_are_understood_and_files_described_alike(line: str, files: Path, tmp_path: Path) -> None:
     expected, actual = both(line, files, tmp_path)
     assert expected.seen == actual.seen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
 @pytest.mark.parametrize("line", RESTORES)
 def test_a_restore_says_and_makes_the_same(line: str, tool: str, files: Path, tmp_path: Path) -> None:
@@ -244,7 +242,6 @@ def test_a_restore_says_and_makes_the_same(line: str, tool: str, files: Path, tm
     assert expected.files() == actual.files()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", REFUSED)
 def test_a_restore_is_refused_alike_and_leaves_nothing(line: str, files: Path, tmp_path: Path) -> None:
     expected, actual = both(line, files, tmp_path)
@@ -257,7 +254,6 @@ def test_a_restore_is_refused_alike_and_leaves_nothing(line: str, files: Path, t
     assert not (actual.folder / "new").exists()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "line", ["defrag --data-dir=nonexistent", "snapshot restore short.db --data-dir=x --skip-hash-check"]
 )
@@ -268,7 +264,6 @@ def test_where_the_real_one_panics_ours_says_why_with_the_same_code(line: str, f
     assert b"Error: failed to open database: " in actual.seen[2]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", DEFRAGS)
 def test_a_bolt_file_is_defragmented_alike(line: str, files: Path, tmp_path: Path) -> None:
     expected, actual = both(line, files, tmp_path)
@@ -293,7 +288,6 @@ def describe(outcome: Outcome) -> bytes:
     return done.stdout.rpartition(b",")[0]
 
 
-@pytest.mark.slow
 def test_defragmentation_waits_for_a_running_member(tmp_path: Path) -> None:
     with start_reference_etcd(tmp_path) as server:
         process = subprocess.Popen(

@@ -16,8 +16,6 @@ from tests.ours import ours_binary
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 ROOT: Final = "--user=root:pw"
 V2: Final = "--enable-v2"
 

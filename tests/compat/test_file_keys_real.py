@@ -72,7 +72,6 @@ def is_served(url, authority, pair):
     return True
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("program", ["ours", "3.6.17"])
 def test_names_and_revocations_of_a_file_keep_clients_out(program, tmp_path):
     etcd = ours_binary("etcd") if program == "ours" else go_etcd(program) / "etcd"

@@ -18,8 +18,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 HEADERS: Final = (
     "content-type",
     "access-control-allow-origin",

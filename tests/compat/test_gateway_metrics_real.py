@@ -9,15 +9,11 @@ import time
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from tests.compat.both import run_on_both
 from tests.compat.gateway_requests import FOO, Request, put
 from tests.compat.test_gateway_real import ask
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd
-
-pytestmark = pytest.mark.slow
 
 REQUESTS: Final = [
     put("foo", "bar"),

@@ -24,8 +24,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.reference_cluster import ClusterMember, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 Seen = TypeVar("Seen")
 
 WATCH = b"/etcdserverpb.Watch/Watch"

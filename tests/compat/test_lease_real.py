@@ -18,8 +18,6 @@ from tests.compat.both import Client, Starter, path_of, run_on_both, run_restart
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd
 
-pytestmark = pytest.mark.slow
-
 # What a loaded machine may take between a grant and the question for its time.
 SECONDS_PASSED_MAX: Final = 15
 INT64_MAX: Final = (1 << 63) - 1

@@ -5,13 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, run_on_both
 from tests.reference import RunningEtcd
-
-pytestmark = pytest.mark.slow
 
 REQUEST_BYTES: Final = 2000
 # What gRPC takes beyond that; what it says of more is its own text.

@@ -5,8 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState
@@ -102,7 +100,6 @@ def apply_log(machine: Machine, directory: Path) -> int:
     return len(entries)
 
 
-@pytest.mark.slow
 def test_every_entry_of_a_real_log_does_the_same_here(tmp_path: Path) -> None:
     directory = write_log(tmp_path)
 

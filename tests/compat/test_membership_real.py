@@ -8,8 +8,6 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from etcdkit.pb import raft_pb2
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.bolt.reader import BoltReader
@@ -151,7 +149,6 @@ def refuse_everything(server: RunningEtcd) -> list[tuple[int, str]]:
         ]
 
 
-@pytest.mark.slow
 def test_every_refusal(tmp_path: Path) -> None:
     both = run_on_both(tmp_path, refuse_everything)
 
@@ -159,7 +156,6 @@ def test_every_refusal(tmp_path: Path) -> None:
     assert {code for code, _ in both.ours} == {0, 2, 3, 5, 9}
 
 
-@pytest.mark.slow
 def test_a_learner_comes_and_goes(tmp_path: Path) -> None:
     def script(server: RunningEtcd) -> list[object]:
         with Client(server.endpoint) as client:
@@ -188,7 +184,6 @@ def _conf_changes(folder: Path, names: dict[int, str]) -> list[tuple[int, bool, 
     return [(int(change.type), bool(change.id), _rename(change.context.decode(), names)) for change in changes]
 
 
-@pytest.mark.slow
 def test_the_log_carries_the_same_changes(tmp_path: Path) -> None:
     def script(server: RunningEtcd) -> tuple[list[tuple[int, bool, str]], list[str]]:
         with Client(server.endpoint) as client:
@@ -236,7 +231,6 @@ def _said(path: Path, names: dict[int, str]) -> list[str]:
     return lines
 
 
-@pytest.mark.slow
 def test_a_member_list_over_http(tmp_path: Path) -> None:
     """What a joining member asks its peers for."""
 

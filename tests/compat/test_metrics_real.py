@@ -17,8 +17,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 SUFFIXES: Final = ("_bucket", "_sum", "_count")
 # Either may have them or not.
 BY_CHANCE: Final = {

@@ -12,8 +12,6 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import delete_request, put_request, watch_request
 from etcdkit.pb import kv_pb2
@@ -83,7 +81,6 @@ def history(client: RpcClient, prefix: bytes) -> list[list[tuple[int, bytes, byt
     ]
 
 
-@pytest.mark.slow
 def test_the_same_transactions_arrive_in_the_same_order(tmp_path: Path) -> None:
     with (
         Server(tmp_path / "source") as source,

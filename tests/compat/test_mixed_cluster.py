@@ -274,7 +274,6 @@ def _change_members(cluster: RunningCluster, kind: str) -> None:
     remove_member(cluster, member)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "seed"),
     [

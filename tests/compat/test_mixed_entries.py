@@ -49,7 +49,6 @@ def wait_same(cluster: RunningCluster) -> None:
         time.sleep(PAUSE_SECONDS)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("leads", [REAL, OURS])
 def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
     """All are sent to a real member: it writes them itself, or forwards what it made of them to a leader of ours."""

@@ -62,7 +62,6 @@ def by_a_learner(cluster: RunningCluster, number: int, kind: str) -> None:
     cluster.members.insert(number, cluster.members.pop())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("there", "back"), [(in_place, by_a_new_voter), (by_a_learner, by_a_learner)], ids=["in-place", "by-a-learner"]
 )

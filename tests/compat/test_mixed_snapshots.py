@@ -13,8 +13,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.client.rpc.client import RpcClient
 from tests.compat.mixed import (
     OURS,
@@ -69,7 +67,6 @@ def _snapshots_received(member: ClusterMember) -> int:
     return member.log_path.read_text(errors="replace").count(RECEIVED)
 
 
-@pytest.mark.slow
 def test_each_kind_catches_up_by_a_snapshot_of_the_other(tmp_path: Path) -> None:
     with start_mixed_cluster(tmp_path, (REAL, OURS, REAL), flags=FLAGS) as cluster:
         real, ours, other = cluster.members
@@ -141,7 +138,6 @@ def _write_v2(member: ClusterMember) -> None:
     _ask_v2(member, "PUT", "brief-directory", dir="true", ttl=TTL_SECONDS)
 
 
-@pytest.mark.slow
 def test_v2_keys_of_real_members_live_in_ours_too(tmp_path: Path) -> None:
     """A real member that lost its memory of them gets them back from a snapshot of ours."""
     with start_mixed_cluster(tmp_path, (REAL, OURS, REAL), flags=FLAGS) as cluster:

@@ -22,8 +22,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 REAL_VERSION: Final = "3.5.1"
 
 # Families that 3.5.1 shows and we do not.

@@ -17,8 +17,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 LEASE = 0x2A
 LINES = """
     endpoint status

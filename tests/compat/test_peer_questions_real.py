@@ -43,8 +43,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd, wait_until_healthy
 from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 Seen = TypeVar("Seen")
 
 LEASE: Final = 7

@@ -13,8 +13,6 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import (
     MSG_APP,
@@ -29,8 +27,6 @@ from tests.exports import BytesDatabase
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run, until
-
-pytestmark = pytest.mark.slow
 
 QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
 # Our follower votes for nobody: where it is in the quorum, a leader that steps down would be the last one.

@@ -142,7 +142,6 @@ def restore(folder: Path, data_dir: Path, *words: str) -> State:
     return contents.values(contents.entries())
 
 
-@pytest.mark.slow
 def test_random_revisions_come_back(saved: tuple[Path, Notes], tmp_path: Path) -> None:
     folder, notes = saved
     archives = list_archives(folder)
@@ -154,7 +153,6 @@ def test_random_revisions_come_back(saved: tuple[Path, Notes], tmp_path: Path) -
         assert restore(folder, tmp_path / "data", f"--revision={revision}") == notes.state_at(revision), revision
 
 
-@pytest.mark.slow
 def test_random_moments_come_back(saved: tuple[Path, Notes], tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     folder, notes = saved
     records = sorted(record.time_ms for record in read_records(list_archives(folder)))
@@ -172,7 +170,6 @@ def test_random_moments_come_back(saved: tuple[Path, Notes], tmp_path: Path, cap
     assert earlier > 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("served_by", ["real", "ours"])
 def test_a_member_starts_from_it(saved: tuple[Path, Notes], served_by: str, tmp_path: Path) -> None:
     folder, notes = saved
@@ -193,7 +190,6 @@ def test_a_member_starts_from_it(saved: tuple[Path, Notes], served_by: str, tmp_
     assert leased and set(attached.keys) == leased and attached.grantedTTL == 100_000
 
 
-@pytest.mark.slow
 def test_full_archives_are_made_beside_the_others(tmp_path: Path) -> None:
     """From the oldest one that is kept, each revision comes back, also those that came while it was made."""
     folder = tmp_path / "archives"
@@ -213,7 +209,6 @@ def increments_of(archives: list[Archive]) -> list[Archive]:
     return [archive for archive in archives if not archive.is_full]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("binary", [None, ours_binary("etcd")], ids=["real", "ours"])
 def test_after_a_compaction_the_next_archive_is_full(binary: Path | None, tmp_path: Path) -> None:
     folder = tmp_path / "archives"
@@ -254,7 +249,6 @@ def test_after_a_compaction_the_next_archive_is_full(binary: Path | None, tmp_pa
     assert not (tmp_path / "x").exists()
 
 
-@pytest.mark.slow
 def test_a_killed_exporter_loses_no_times(tmp_path: Path) -> None:
     folder = tmp_path / "archives"
     journal = folder / "times.journal"
@@ -279,7 +273,6 @@ def test_a_killed_exporter_loses_no_times(tmp_path: Path) -> None:
     assert any(record.time_ms <= killed_ms for record in read_records(archives[1:]))
 
 
-@pytest.mark.slow
 def test_a_restored_cluster_begins_a_new_history(tmp_path: Path) -> None:
     """Its revisions mean something else than those of the archives, even if it has passed the last one."""
     folder = tmp_path / "archives"

@@ -32,8 +32,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import REPOSITORY, RunningEtcd, free_port, reference_binary, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module", params=["ours", "real"])
 def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:

@@ -13,8 +13,6 @@ import threading
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from tests.compat.both import run_on_both
 from tests.compat.directories import look, write
 from tests.compat.test_etcdctl_real import EXPIRING, READS, WRITES, Line, Outcome, level_lease, real, run
@@ -27,8 +25,6 @@ from tests.reference import (
     reference_binary,
     start_reference_etcd,
 )
-
-pytestmark = pytest.mark.slow
 
 
 def level_server(output: bytes) -> bytes:

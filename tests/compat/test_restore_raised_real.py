@@ -8,8 +8,6 @@ import sys
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.compat.directories import State, look, save_snapshot, write
@@ -19,7 +17,6 @@ from tests.reference import clean_environment, start_reference_etcd
 BUMP: Final = 1_000_000
 
 
-@pytest.mark.slow
 def test_both_kinds_of_members_go_on_from_a_raised_revision(tmp_path: Path) -> None:
     with start_reference_etcd(tmp_path, name="source") as server:
         write(server, seed=1, count=100)

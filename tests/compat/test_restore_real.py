@@ -97,7 +97,6 @@ def restore(
     )
 
 
-@pytest.mark.slow
 def test_three_real_members_start_from_what_ours_restored(tmp_path: Path) -> None:
     snapshot, digest = save(tmp_path, binary=None)
     ports = [(free_port(), free_port()) for _ in range(3)]
@@ -122,7 +121,6 @@ def test_three_real_members_start_from_what_ours_restored(tmp_path: Path) -> Non
             member.restart()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("saved_by", ["real", "ours"])
 @pytest.mark.parametrize("restored_by", ["real", "ours"])
 @pytest.mark.parametrize("served_by", ["real", "ours"])
@@ -180,7 +178,6 @@ def read(data_dir: Path) -> Made:
     return Made(ids, contents.entries, contents.hard_state, noted, snap, snap.data, buckets)
 
 
-@pytest.mark.slow
 def test_ours_makes_what_the_real_one_makes(tmp_path: Path) -> None:
     snapshot, _ = save(tmp_path, binary=None)
     cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:3,b=http://127.0.0.1:2,c=http://127.0.0.1:4"

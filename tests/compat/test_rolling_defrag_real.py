@@ -34,7 +34,6 @@ def fill(cluster: RunningCluster) -> None:
     cluster.ctl("compaction", revision)
 
 
-@pytest.mark.slow
 def test_members_follow_each_other_and_the_alarm_goes(cluster: RunningCluster) -> None:
     fill(cluster)
     leader = cluster.leader()
@@ -58,7 +57,6 @@ def test_members_follow_each_other_and_the_alarm_goes(cluster: RunningCluster) -
     cluster.ctl("put", "key", "value")
 
 
-@pytest.mark.slow
 def test_nothing_is_done_while_a_member_is_down(cluster: RunningCluster) -> None:
     stopped = cluster.members[2]
     stopped.stop()
@@ -72,7 +70,6 @@ def test_nothing_is_done_while_a_member_is_down(cluster: RunningCluster) -> None
     assert f"member[http://{stopped.endpoint}] does not answer" in done.stderr
 
 
-@pytest.mark.slow
 def test_a_learner_is_skipped(cluster: RunningCluster, request: pytest.FixtureRequest) -> None:
     is_real = request.node.callspec.params["cluster"] == "real"
     learner = cluster.add_member(learner=True, binary=None if is_real else ours_binary("etcd"))

@@ -18,8 +18,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.client.rpc import RpcClient
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
@@ -27,8 +25,6 @@ from tests.compat.directories import State, look, write
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 KEYS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KEYS", "1000"))
 KILLS: Final = int(os.environ.get("ETCDKIT_ROUND_TRIP_KILLS", "1"))

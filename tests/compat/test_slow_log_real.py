@@ -20,8 +20,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 CANARY: Final = b"canary-5e1f"
 PUT: Final = pb.PutRequest(key=b'k"\n\xff', value=CANARY, lease=26, prev_kv=True)
 GET: Final = pb.RangeRequest(key=b"a", range_end=b"z", limit=3, sort_order=pb.RangeRequest.DESCEND)

@@ -5,8 +5,6 @@ from __future__ import annotations
 import urllib.request
 from pathlib import Path
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.ours import ours_binary
@@ -20,7 +18,6 @@ def _put_v2(url: str, key: str, value: str) -> None:
         assert response.status in (200, 201)
 
 
-@pytest.mark.slow
 def test_ours_starts_where_v2_clients_have_written(tmp_path: Path) -> None:
     ports = free_port(), free_port()
     put = pb.PutRequest(key=b"v3", value=b"stays").SerializeToString()

@@ -13,8 +13,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, free_port, reference_binary
 from tests.reference_cluster import start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 COMMAND_LINES = (
     "",
     "--foo start",

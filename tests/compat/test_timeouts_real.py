@@ -14,16 +14,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, UNKNOWN
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
-
-pytestmark = pytest.mark.slow
 
 PUT: Final = ("KV/Put", pb.PutRequest(key=b"a", value=b"v").SerializeToString())
 GET: Final = ("KV/Range", pb.RangeRequest(key=b"a").SerializeToString())

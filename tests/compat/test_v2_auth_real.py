@@ -16,8 +16,6 @@ from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import RunningCluster
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

@@ -21,8 +21,6 @@ from tests.compat.v2_waits import Waiting, closing_calls, random_wait
 from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 SEEDS = range(int(os.environ.get("ETCDKIT_V2_SEEDS", "1")))
 STEPS = int(os.environ.get("ETCDKIT_V2_STEPS", "400"))
 

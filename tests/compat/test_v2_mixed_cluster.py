@@ -9,8 +9,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from tests.compat.mixed import OURS, PAUSE_SECONDS, REAL, move_leader, start_mixed_cluster
 from tests.compat.v2_http import Call, V2Client
 from tests.compat.v2_operations import random_call
@@ -54,7 +52,6 @@ def ask_everybody(cluster: RunningCluster, rng: random.Random) -> None:
         client.close()
 
 
-@pytest.mark.slow
 def test_all_members_hold_one_tree(tmp_path: Path) -> None:
     rng = random.Random(1)
     with start_mixed_cluster(tmp_path, (REAL, OURS, REAL), flags=FLAGS) as cluster:

@@ -20,8 +20,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 READY: Final = "v2 proxy started listening"
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
 # What differs from one moment to the next; and the 3.4 proxy says CORS twice, or, for a redirection, not at all.

@@ -34,8 +34,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
 from tests.unit.storage.wal.logs import without_marks
 
-pytestmark = pytest.mark.slow
-
 PUTS = 60
 V2_STEPS = 700
 SEED = 20_240_607

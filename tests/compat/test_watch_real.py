@@ -20,8 +20,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 SEEDS = (1, 2, 3, 4, 5, 6)
 
 

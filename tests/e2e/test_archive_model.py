@@ -18,8 +18,6 @@ STEPS = 12
 # The other seeds use Go's etcd: its starts and snapshots take far less CPU, and the archiver is the same.
 OURS_EVERY = 10
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_restores_equal_the_model(seed, tmp_path):

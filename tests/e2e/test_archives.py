@@ -26,8 +26,6 @@ from tests.e2e.archives.run import read_database
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.admin.backup.test_metrics import values_of
 
-pytestmark = pytest.mark.slow
-
 # Folders that the release wrote with `snapshot save --incremental`:
 #   empty      two archives of a cluster without any write
 #   plain      config=good; then config=bad and lock=x

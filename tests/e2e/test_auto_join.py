@@ -22,8 +22,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"
 

@@ -30,8 +30,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 # There are snapshots, and requests would be logged as slow where that is done.
 FLAGS: Final = (
     "--bcrypt-cost=4",

@@ -45,8 +45,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
-pytestmark = pytest.mark.slow
-
 IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
 ROUNDS: Final = int(os.environ.get("ETCDKIT_CLIENT_ROUNDS", "3"))
 TTL: Final = 3

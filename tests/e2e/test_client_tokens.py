@@ -6,8 +6,6 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit import Client
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
@@ -17,8 +15,6 @@ from tests.e2e.python_followers import FollowerThread
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 TOKENS: Final = ("--auth-token=simple", "--auth-token-ttl=2")
 # It is renewed every 3.2 s (see `followers`), when the token has expired: members look for expired ones every second.

@@ -87,7 +87,6 @@ async def _cut_off(board: Board, clients: Clients, rng: random.Random) -> None:
 TROUBLES: tuple[Nemesis, ...] = (_kill_one, _kill_the_leader, _kill_all, _pause_one, _cut_one_way, _cut_off)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [3, 5])
 @pytest.mark.timeout(60 + ROUNDS * 30)
 def test_a_cluster_keeps_its_promises_in_trouble(tmp_path: Path, size: int) -> None:
@@ -132,7 +131,6 @@ async def _judge(board: Board, clients: Clients) -> None:
         assert watcher.events == histories[0], f"{watcher.endpoint} did not tell everything, once, in order"
 
 
-@pytest.mark.slow
 def test_writes_are_accepted_again_after_the_leader_s_death(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with running_board(tmp_path, 3) as board:

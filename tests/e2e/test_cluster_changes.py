@@ -8,16 +8,12 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port, start_reference_etcd
 from tests.reference_cluster import RunningCluster, start_reference_cluster
-
-pytestmark = pytest.mark.slow
 
 # Where a stop waits for something in vain it gives up only after this (embed.etcd).
 WAITING_IN_VAIN: Final = "the disk did not finish in time"

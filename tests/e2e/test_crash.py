@@ -96,7 +96,6 @@ def _hash(channel: BlockingChannel, revision: int) -> pb.HashKVResponse:
     return pb.HashKVResponse.FromString(channel.unary(HASH_KV, request, timeout=PATIENCE_SECONDS))
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(ROUNDS * 20)
 def test_no_acknowledged_write_is_lost(tmp_path: Path) -> None:
     seed = random.SystemRandom().randrange(1 << 32)

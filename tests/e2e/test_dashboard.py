@@ -19,8 +19,6 @@ from tests.ours import ours_binary
 from tests.reference import clean_environment, start_reference_etcd
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def browser(tmp_path: Path) -> Iterator[Browser]:

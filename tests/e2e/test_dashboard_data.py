@@ -14,8 +14,6 @@ from tests.e2e import dashboard_walk as walk
 from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 RELEASED_EXPORT = Path(__file__).with_name("dashboard_export.jsonl")
 EXPORTED = {b"/i/crlf": b"a=1\r\n", b"/i/empty": b"", b"/i/leased": b"x", b"/i/\xff\0": b"\0\xfe\xff"}
 

@@ -15,7 +15,7 @@ from tests.e2e.test_dashboard import lent
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("curl")]
+pytestmark = pytest.mark.needs("curl")
 
 
 def ask(address: str, secret: str, *options: str) -> Any:

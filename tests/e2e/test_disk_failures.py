@@ -19,8 +19,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 MIB: Final = 1 << 20
 # The store then writes nothing while a test lasts: what fails is the log.
 STORE_AT_REST: Final = ("--backend-batch-interval=1h", "--backend-batch-limit=1000000")

@@ -25,8 +25,6 @@ from tests.e2e.test_doctor import PATIENT, ctl, mend, only, report
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.slow
-
 # The certificates of a test expire soon, and a busy machine is slow.
 USUAL = "--skip=certificates,syncs,leader-changes"
 QUICK = ("--dial-timeout=1s", "--command-timeout=2s")

@@ -29,7 +29,7 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import REPOSITORY, RunningEtcd, clean_environment, free_port, start_reference_etcd
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("curl")]
+pytestmark = pytest.mark.needs("curl")
 
 NEVER: Final = 3600
 

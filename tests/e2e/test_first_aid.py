@@ -39,8 +39,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 KEYS: Final = 1500
 Values = dict[bytes, bytes]
 

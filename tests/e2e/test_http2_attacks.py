@@ -22,8 +22,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.unit.transport import wire
 from tests.unit.transport.echo_server import RunningServer, running_server
 
-pytestmark = pytest.mark.slow
-
 MEMORY_BYTES_MAX = 64 << 20
 SILENCE_SECONDS = 1.0
 PROTOCOL_ERROR = 1

@@ -10,8 +10,6 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import RpcClient
 from tests.e2e.followers import Follower
@@ -19,8 +17,6 @@ from tests.e2e.python_followers import FollowerThread
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import ClusterMember, start_reference_cluster
-
-pytestmark = pytest.mark.slow
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
 

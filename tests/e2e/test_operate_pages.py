@@ -17,7 +17,6 @@ from tests.reference import REPOSITORY, clean_environment, reference_binary
 PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "troubleshooting")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("page", PAGES)
 @pytest.mark.needs("namespaces", "curl", "openssl")
 def test_the_dialogues_work_literally(page: str, tmp_path: Path) -> None:

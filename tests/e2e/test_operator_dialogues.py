@@ -36,8 +36,6 @@ from tests.e2e.operator_dialogues import (
 )
 from tests.ours import ours_binary
 
-pytestmark = pytest.mark.slow
-
 # The last one is for what does not get as far as a cluster.
 HOSTS: Final = {
     "etcd01": ["192.168.10.5"],

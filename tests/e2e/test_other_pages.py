@@ -20,7 +20,7 @@ from tests.e2e.test_readme import ALONE
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("namespaces", "curl")]
+pytestmark = pytest.mark.needs("namespaces", "curl")
 
 CLUSTER: Final = """
 ip link set lo up; ip address add 10.1.0.1/32 dev lo

@@ -7,16 +7,12 @@ import time
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
-
-pytestmark = pytest.mark.slow
 
 READY: Final = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"
 

@@ -12,16 +12,12 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, Starter, run_restarting
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 QUOTA_BYTES: Final = 4 * 1024 * 1024
 PUTS_MAX: Final = 200

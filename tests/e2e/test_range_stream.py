@@ -23,8 +23,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 from tests.unit.transport import wire
 
-pytestmark = pytest.mark.slow
-
 PATH: Final = b"/etcdserverpb.KV/RangeStream"
 VALUES: Final = 256
 VALUE_BYTES: Final = 256 * 1024

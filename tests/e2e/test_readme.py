@@ -20,7 +20,6 @@ def _blocks(page: str) -> list[str]:
     return re.findall(r"```console\n(.*?)```", (REPOSITORY / page).read_text(), re.DOTALL)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("curl")
 def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> None:
@@ -65,7 +64,6 @@ hello, you two
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
 def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None:

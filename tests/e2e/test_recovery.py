@@ -7,8 +7,6 @@ import os
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
@@ -16,8 +14,6 @@ from tests.compat.both import Client
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 SECTOR_BYTES = 512
 

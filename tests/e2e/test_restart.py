@@ -5,14 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, Starter, run_restarting
 from tests.compat.directories import State, look, write
 from tests.reference import RunningEtcd
-
-pytestmark = pytest.mark.slow
 
 LIVES: Final = 7
 MAX_SNAPSHOTS: Final = 3

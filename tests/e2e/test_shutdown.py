@@ -21,8 +21,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 
 def start_ours(folder: Path, *flags: str, ports: tuple[int, int] | None = None, wait: bool = True) -> RunningEtcd:
     client, peer = ports or (free_port(), free_port())

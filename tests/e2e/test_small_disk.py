@@ -25,8 +25,6 @@ from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
 
-pytestmark = pytest.mark.slow
-
 STORE_BYTES = 16 * MIB
 DISK_BYTES = 64_000_000 + 5 * STORE_BYTES
 SHARES = (0.2, 0.2, 0.8, 0.8, 1.5, 1.5)

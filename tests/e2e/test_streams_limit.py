@@ -5,13 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
 from tests.unit.transport import wire
-
-pytestmark = pytest.mark.slow
 
 MAX_CONCURRENT_STREAMS: Final = 3
 REFUSED_STREAM: Final = 7

@@ -7,12 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import REPOSITORY
-
-pytestmark = pytest.mark.slow
 
 PYTEST = ("-m", "pytest", "-W", "error", "-p", "no:cacheprovider")
 PAGE_TESTS = 7

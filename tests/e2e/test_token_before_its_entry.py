@@ -5,16 +5,12 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-import pytest
-
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.auth_matrix import CHEAP, get, put, set_up
 from tests.compat.auth_operations import Player, Step
 from tests.compat.both import path_of
 from tests.e2e.clusters.board import Board, running_board
 from tests.patience import PATIENCE_SECONDS
-
-pytestmark = pytest.mark.slow
 
 
 class Streams:

@@ -11,15 +11,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-import pytest
-
 from tests.clients.waiting import wait_until
 from tests.e2e.test_range_stream import resident_bytes
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 WAITING: Final = 10_000
 # 7.5 were measured; etcd 3.4 takes 29.

@@ -18,8 +18,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, start_reference_etcd
 from tests.unit.transport import wire
 
-pytestmark = pytest.mark.slow
-
 VALUES: Final = 64
 VALUE_BYTES: Final = 1_000_000
 # Each would have a message or two of a megabyte in memory.

@@ -7,13 +7,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
-
-pytestmark = pytest.mark.slow
 
 EMBEDDED = """
 async def main() -> None:

@@ -20,7 +20,6 @@ def test_names_signatures_and_flags_stay() -> None:
     assert find_broken([line for line in RELEASED if line not in ROUTES], current) == []
 
 
-@pytest.mark.slow
 def test_routes_stay(tmp_path: Path) -> None:
     unknown = [
         *[f"route {port} /nothing" for port in ("client", "peer", "metrics")],

@@ -18,8 +18,6 @@ from tests.clients.waiting import wait_until
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
 
-pytestmark = pytest.mark.slow
-
 # In this order: the command, a text that it prints, and whether it then goes on running.
 EXAMPLES = (
     ("accounts deposit anna 10", "anna: 10", False),

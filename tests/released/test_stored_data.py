@@ -16,8 +16,6 @@ from tests.ours import ours_binary
 from tests.reference import start_reference_etcd
 from tests.released.stored_data import DIRECT, FLAGS, FOLDER, auto_joined, connect, read_cluster_state, read_state, run
 
-pytestmark = pytest.mark.slow
-
 STORED = {
     "etcdpy-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db"),
     "etcdkit-0.1.0": ("stopped.etcd", "killed.etcd", "snapshot.db", "full", "incremental", "copied.etcd"),

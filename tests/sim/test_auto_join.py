@@ -59,7 +59,6 @@ def find_fault_without_a_bug(seed):
     return run_seed(seed).fault
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name, monkeypatch):
     methods, first, text = BUGS[name]

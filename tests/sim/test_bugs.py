@@ -15,7 +15,6 @@ from tests.sim.bugs import BUGS
 from tests.sim.planting import usual
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name: str) -> None:
     found = subprocess.run(
@@ -25,7 +24,6 @@ def test_a_planted_bug_is_found(name: str) -> None:
     assert found.returncode == 0 and found.stdout.startswith("seed "), found.stdout + found.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "choose",
     sorted({bug.world for bug in BUGS.values() if bug.world and bug.world is not usual}, key=str),

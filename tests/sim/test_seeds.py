@@ -26,7 +26,6 @@ print([run_seed(seed).digest for seed in {DIGEST_SEEDS}])
 
 # Half a minute on two idle processors; on busy ones it may take longer, and nothing in it waits.
 @pytest.mark.timeout(1200)
-@pytest.mark.slow
 def test_no_seed_finds_a_fault() -> None:
     failures: list[str] = []
     counts: Counter[str] = Counter()
@@ -40,7 +39,6 @@ def test_no_seed_finds_a_fault() -> None:
         assert counts[kind] > SEEDS / 10, (kind, counts)
 
 
-@pytest.mark.slow
 def test_a_seed_is_the_same_run_in_every_process() -> None:
     printed = []
     for hash_seed in ("1", "2"):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from etcdkit.server.membership import cluster_version
 from etcdkit.sim.run import run_seed
 from etcdkit.sim.settings import VERSIONS_DIGIT
@@ -12,14 +10,12 @@ from etcdkit.state.members.versions import parse_version
 SEEDS = range(VERSIONS_DIGIT, 1000, 10)
 
 
-@pytest.mark.slow
 def test_a_cluster_goes_through_several_versions():
     outcome = next(outcome for outcome in map(run_seed, SEEDS) if outcome.counts.get("version", 0) > 3)
 
     assert outcome.fault == ""
 
 
-@pytest.mark.slow
 def test_a_leader_that_overlooks_older_members_is_found(monkeypatch):
     monkeypatch.setattr(cluster_version, "decide_version", lambda versions, local, log: parse_version(local))
 

@@ -8,12 +8,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.parts import read_rest
+from tests.parts import read_slow
 from tools.compiled import REPOSITORY
 
 FILES = {
     "pytest.ini": "[pytest]\naddopts = --import-mode=importlib",
-    "tests/rest.txt": "# long\ntests/z\ntests/test_a.py::test_slow  # a function\n",
+    "tests/slow.txt": "[test]\ntests/test_b.py\n[test-rest]\n# long\ntests/z\ntests/test_a.py::test_slow # one\n",
     "tests/z/test_z.py": "def test_z(): pass",
     "tests/test_b.py": "def test_b(): pass",
     "tests/test_a.py": """
@@ -44,11 +44,14 @@ def test_the_rest_runs_what_is_listed_and_what_was_skipped(tmp_path: Path) -> No
         return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
 
     assert passed("--part=quick", "--numprocesses=1") == ["slow_not", "b"]
+    assert passed("--part=unit", HAS_GO="1") == ["slow_not", "go"]
     assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[2]", "go"]
 
 
-def test_the_rest_names_tests_that_exist() -> None:
-    for entry in read_rest(REPOSITORY):
+def test_the_list_names_tests_that_exist() -> None:
+    slow = read_slow(REPOSITORY)
+    assert list(slow) == ["test", "test-rest"]
+    for entry in slow["test"] + slow["test-rest"]:
         path, _, test = entry.partition("::")
         assert (REPOSITORY / path).exists(), entry
         assert not test or f"def {test.partition('[')[0]}(" in (REPOSITORY / path).read_text(), entry

@@ -14,8 +14,6 @@ from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
-pytestmark = pytest.mark.slow
-
 
 class Saved(admin.AdminLog):
     def __init__(self):

@@ -14,8 +14,6 @@ import pytest
 from benchmarks.member import REPOSITORY
 from tests.patience import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.slow
-
 
 def command(tmp_path: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "benchmarks", f"--dir={tmp_path}", *arguments]

@@ -27,7 +27,6 @@ class KnownCosts(H2loadWrites):
         return {self.row.name: Sample(value=1, server_cpu_us=30 if "--max-wals=7" in server.process.args else 20)}
 
 
-@pytest.mark.slow
 @pytest.mark.needs("h2load")
 def test_a_side_that_needs_more_cpu_has_a_ratio_below_one_in_both_orders(tmp_path, monkeypatch):
     monkeypatch.setenv("ETCDKIT_REFERENCE_BIN", str(Contender.OURS.executable.parent))

@@ -11,7 +11,6 @@ from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 
 
-@pytest.mark.slow
 @pytest.mark.needs("h2load")
 def test_each_row_gets_a_figure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(large, "PAUSE_SECONDS", 0.0)

@@ -29,7 +29,6 @@ def test_the_paced_load_is_what_the_docs_say():
     assert len({request.connection for request in measured}) == 60
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "scenario",
     [Paced(), LargeValues(kilobytes=1, keys=30_000, requests=500), WatchDelay(has_tls=True)],

@@ -122,7 +122,6 @@ def test_all_commands_can_be_imported_with_protobuf_alone(run: Run) -> None:
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
-@pytest.mark.slow
 def test_etcdctl_works_with_protobuf_alone(run: Run, member: RunningEtcd) -> None:
     code = "from etcdkit.cli.etcdctl.main import main; raise SystemExit(main())"
     variables = {"ETCDCTL_ENDPOINTS": member.client_url}

@@ -55,7 +55,6 @@ def test_each_method_has_an_example() -> None:
     assert len(found) > 70 and not lacking
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("half", ["", "Async"])
 def test_the_examples_run(
     half: str, etcd_server: EtcdServer, etcd: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -15,8 +15,6 @@ from etcdkit import AsyncClient, put
 from tests.client_halves import HALVES, beside, block, done, enter, in_thread, leave, until
 from tests.patience import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.slow
-
 TTL = 600
 WORKS = "works"
 

@@ -7,8 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
@@ -52,7 +50,6 @@ def test_memory_is_locked() -> None:
     assert int(found[1]) > 0 if found else "--experimental-memory-mlock: mlockall: " in told
 
 
-@pytest.mark.slow
 def test_the_flag_locks_the_memory_of_a_member(tmp_path: Path) -> None:
     try:
         running = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--experimental-memory-mlock"])

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import random
 
-import pytest
-
 from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.sim.disk import Disk, fresh_disk
 from etcdkit.sim.faults import NO_FAULTS
@@ -36,7 +34,6 @@ def encode_some(wal: VirtualWal, rng: random.Random, state: State, term: int) ->
     return wal.encode(new, HardState(term, 1, commit)), [*states, (entries, commit)]
 
 
-@pytest.mark.slow
 def test_what_was_synced_is_found_after_any_power_cut() -> None:
     for seed in range(HISTORIES):
         rng = random.Random(seed)

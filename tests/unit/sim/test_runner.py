@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from etcdkit.sim.runner import run_seeds
 
 
-@pytest.mark.slow
 def test_two_processes_find_what_one_finds() -> None:
     alone = [(outcome.seed, outcome.digest) for outcome in run_seeds(range(3, 6), 1)]
     together = [(outcome.seed, outcome.digest) for outcome in run_seeds(range(3, 6), 2)]

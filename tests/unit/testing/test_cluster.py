@@ -9,8 +9,6 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
 
-pytestmark = pytest.mark.slow
-
 
 def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> None:
     cluster = etcd_cluster

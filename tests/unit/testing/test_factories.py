@@ -8,8 +8,6 @@ from etcdkit import AsyncClient, Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import factories
 
-pytestmark = pytest.mark.slow
-
 small_server = factories.etcd_server(flags=["--max-request-bytes=1000"], scope="module")
 small_etcd = factories.etcd("small_server")
 small_async_etcd = factories.async_etcd("small_server")

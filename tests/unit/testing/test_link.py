@@ -8,8 +8,6 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdServer, Link
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_client_behind_a_cut_link_hears_nothing(etcd_server: EtcdServer) -> None:
     with Link(etcd_server.endpoint) as link, RpcClient([link.endpoint]) as client:

@@ -7,8 +7,6 @@ import sys
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
-import pytest
-
 from etcdkit import Client
 from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
@@ -59,7 +57,6 @@ def test_it_is_empty(etcd, etcd_server, worker_id, number):
 """
 
 
-@pytest.mark.slow
 def test_workers_share_a_running_etcd(tmp_path: Path, etcd_server: EtcdServer, etcd: Client) -> None:
     done = run_pytest(tmp_path, SHARED, f"--etcd-endpoints={etcd_server.endpoint}", "--numprocesses=2", "--dist=each")
 
@@ -118,7 +115,6 @@ def test_fails_without_one():
 """
 
 
-@pytest.mark.slow
 def test_own_clients_reach_the_server_and_a_failure_shows_its_log(tmp_path: Path) -> None:
     done = run_pytest(tmp_path, OWN_CLIENT)
 

@@ -18,8 +18,6 @@ from etcdkit.testing.access import enable_authentication
 from etcdkit.testing.ports import HOST, free_port
 from etcdkit.testing.served import NotInstalled
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def taken_port() -> Iterator[int]:

@@ -11,8 +11,6 @@ from etcdkit import Client
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdServer
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_killed_server_comes_back_with_its_data(etcd_server: EtcdServer, etcd: Client) -> None:
     etcd.rpc.kv.put(b"a", b"1")

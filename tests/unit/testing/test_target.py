@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-import pytest
-
 from etcdkit.testing import EtcdServer
-
-pytestmark = pytest.mark.slow
 
 
 def test_both_clients_reach_the_server(etcd_server: EtcdServer) -> None:

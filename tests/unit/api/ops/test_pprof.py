@@ -18,8 +18,6 @@ from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd, wait_until_healthy
 from tests.unit.api.ops.pprof_reader import read_profile
 
-pytestmark = pytest.mark.slow
-
 SECONDS_MAX = PATIENCE_SECONDS
 
 

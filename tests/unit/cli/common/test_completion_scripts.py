@@ -56,7 +56,6 @@ class Terminal:
         os.close(self._keys)
 
 
-@pytest.mark.slow
 def test_bash_completes_commands_flags_and_file_names(tmp_path: Path) -> None:
     (tmp_path / "some_file").touch()
     bash = Terminal(tmp_path)

@@ -16,8 +16,6 @@ from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, reference_binary
 
-pytestmark = pytest.mark.slow
-
 # All others end or stop Go's etcd, too. Its runtime reserves the real-time signals up to 34.
 NAMES = "USR1 USR2 PIPE ALRM CHLD CONT URG XCPU XFSZ VTALRM PROF WINCH IO PWR RTMAX"
 HARMLESS = [signal.Signals[f"SIG{name}"] for name in NAMES.split()]

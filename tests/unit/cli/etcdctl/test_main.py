@@ -95,7 +95,6 @@ def test_a_key_with_a_password_is_named(tmp_path: Path) -> None:
     assert done.stderr == f"Error: tls: failed to parse private key: {files.key} is protected by a password\n"
 
 
-@pytest.mark.slow
 def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Client, tmp_path: Path) -> None:
     endpoints = f"--endpoints=no-port,:{etcd_server.endpoint.partition(':')[2]}"
 
@@ -104,7 +103,6 @@ def test_a_port_alone_and_the_size_of_requests(etcd_server: EtcdServer, etcd: Cl
     assert etcd.get("a").text == "1"
 
 
-@pytest.mark.slow
 def test_a_folder_as_the_target_of_a_snapshot(etcd_server: EtcdServer, tmp_path: Path) -> None:
     (tmp_path / "backups").mkdir()
 

@@ -23,8 +23,6 @@ from tests.reference import RunningEtcd, start_reference_etcd
 from tests.unit.log_lines import Lines, logger_with
 from tests.unit.transport.wire import connect, read_to_end, read_until
 
-pytestmark = pytest.mark.slow
-
 FLAGS = (
     "--max-txn-ops=2",
     "--max-request-bytes=1000",

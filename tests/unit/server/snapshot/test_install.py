@@ -70,7 +70,6 @@ def test_the_order_of_steps(tmp_path: Path) -> None:
     run(scenario())
 
 
-@pytest.mark.slow
 def test_a_crash_between_any_two_steps_leaves_a_member_that_starts(tmp_path: Path) -> None:
     """With its old data or the snapshot, and always with all entries that it had acknowledged."""
     copies: list[Path] = []

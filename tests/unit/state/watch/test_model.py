@@ -322,7 +322,6 @@ def draw_operation(rng: random.Random) -> tuple[Any, ...]:
     return (kind,)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("joined_bytes_max", [delivery.JOINED_BYTES_MAX, 0])
 @pytest.mark.parametrize("seed", range(40))
 def test_long_histories(seed: int, joined_bytes_max: int, monkeypatch: pytest.MonkeyPatch) -> None:

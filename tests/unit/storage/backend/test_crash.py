@@ -7,14 +7,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.patience import PATIENCE_SECONDS
-
-pytestmark = pytest.mark.slow
 
 KEPT = 500
 ROUNDS = 6

@@ -89,7 +89,6 @@ def test_an_export_of_an_untouched_store_has_all_buckets(backend: Backend, tmp_p
         assert reader.bucket_names() == list(buckets.NAMES)
 
 
-@pytest.mark.slow
 def test_two_exports_and_a_defragmentation_at_once(backend: Backend, tmp_path: Path) -> None:
     writer = Writer(backend)
     writer.write(2000)
@@ -304,7 +303,6 @@ def test_there_and_back_again(backend: Backend, tmp_path: Path) -> None:
     other.close()
 
 
-@pytest.mark.slow
 def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend) -> None:
     """Whoever polls as long as there is work would do nothing else until the other is through."""
     writer = Writer(backend)

@@ -40,7 +40,6 @@ def shown(output: str) -> list[str]:
     return [line.rpartition("\r")[2] for line in output.split("\n")]
 
 
-@pytest.mark.slow
 def test_perf_writes_at_its_rate_and_leaves_nothing(member: RunningEtcd, capsys: pytest.CaptureFixture[str]) -> None:
     with session(member, "--auto-compact") as run:
         try:
@@ -57,7 +56,6 @@ def test_perf_writes_at_its_rate_and_leaves_nothing(member: RunningEtcd, capsys:
         assert client.kv.get(b"", prefix=True).count == 0
 
 
-@pytest.mark.slow
 def test_datascale_writes_all_its_keys(member: RunningEtcd, capsys: pytest.CaptureFixture[str]) -> None:
     with session(member, "--auto-defrag") as run:
         run_datascale(run, keys=200)

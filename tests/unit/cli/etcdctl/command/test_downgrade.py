@@ -5,8 +5,6 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, start_reference_etcd
@@ -31,7 +29,6 @@ def test_wrong_words_go_nowhere() -> None:
     assert ctl(nobody, "validate", "") == (128, "", "Error: target version not provided")
 
 
-@pytest.mark.slow
 def test_from_allowing_to_ending(tmp_path: Path) -> None:
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
         assert ctl(server.endpoint, "enable", "3.4") == (0, "Downgrade enable success, cluster version 3.5.0\n", "")

@@ -19,8 +19,6 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.reference import start_reference_etcd
 
-pytestmark = pytest.mark.slow
-
 
 def test_members_are_reached_at_the_given_endpoints(tmp_path: Path) -> None:
     """What a member advertises may lead nowhere from here, as behind a forwarded port."""
