@@ -18,9 +18,9 @@ import pytest
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.urls import Url
 from etcdkit.cli.common.tls import client_context
 from etcdkit.client.tls import default_context, load_certificate
-from etcdkit.embed.settings.urls import Url
 from etcdkit.testing.launcher import OURS
 from etcdkit.testing.process import Process
 from etcdkit.transport.grpc.blocking import BlockingChannel

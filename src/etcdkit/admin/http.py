@@ -18,7 +18,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from etcdkit.base.go_text import quote
-from etcdkit.embed.settings.urls import Url, split_host_port
+from etcdkit.base.urls import Url, split_host_port
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.http1.request_head import HttpAnswer, format_head

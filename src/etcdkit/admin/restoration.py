@@ -17,10 +17,10 @@ from etcdkit.admin.errors import AdminError, InvalidDatabase
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
 from etcdkit.admin.rescue_report import report_of
 from etcdkit.base.invariant import StorageError
+from etcdkit.base.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import check_initial_cluster
-from etcdkit.embed.settings.urls import UrlError, parse_urls
 from etcdkit.server.bootstrap import from_snapshot
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster

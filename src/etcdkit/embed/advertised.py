@@ -11,8 +11,8 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Sequence
 
+from etcdkit.base.urls import parse_url
 from etcdkit.embed.settings.config import CLIENT_URL_DEFAULT, INITIAL_CLUSTER_DEFAULT, PEER_URL_DEFAULT, Config
-from etcdkit.embed.settings.urls import parse_url
 
 
 def with_real_ports(config: Config, *, client_ports: Sequence[int], peer_ports: Sequence[int]) -> Config:

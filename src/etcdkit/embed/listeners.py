@@ -16,8 +16,8 @@ import logging
 from collections.abc import Callable, Sequence
 
 from etcdkit.base.log import log_error, log_info
+from etcdkit.base.urls import Url, parse_url
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.urls import Url, parse_url
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 

@@ -19,10 +19,10 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import parse_url
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.urls import parse_url
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings
 from etcdkit.transport.tls.ciphers import lacks_http2_suite

@@ -17,8 +17,8 @@ from etcdkit.api.v2.keys import KeysHandler
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
+from etcdkit.base.urls import read_urls
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.urls import read_urls
 from etcdkit.embed.v2_guard import is_open_unasked, is_v2_served
 from etcdkit.server.server import Server
 

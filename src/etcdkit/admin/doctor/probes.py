@@ -16,9 +16,9 @@ from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import fetch_metrics, fetch_page, parse_metrics
 from etcdkit.base.certificate_expiry import find_expiry
 from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty, UserNotFound
+from etcdkit.base.urls import split_host_port
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.embed.settings.urls import split_host_port
 
 # The header Date has whole seconds, and a server may keep one for a second.
 DATE_AGE_SECONDS_MAX: Final = 2.0

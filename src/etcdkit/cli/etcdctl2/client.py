@@ -21,7 +21,7 @@ from urllib.parse import quote, urlencode
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, TlsMaker, exchange
 from etcdkit.base.go_text import quote as quote_bytes
-from etcdkit.embed.settings.urls import Url, UrlError, parse_url
+from etcdkit.base.urls import Url, UrlError, parse_url
 from etcdkit.transport.http1.request_head import HttpAnswer
 
 REDIRECTIONS_MAX: Final = 10

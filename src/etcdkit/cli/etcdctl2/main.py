@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from typing import Final, Protocol, cast
 
+from etcdkit.base.urls import UrlError
 from etcdkit.base.version import VERSION
 from etcdkit.cli.common.flags import FlagError, ParsedFlags
 from etcdkit.cli.common.tree import Command
@@ -22,7 +23,6 @@ from etcdkit.cli.etcdctl2.flags import TwoForms, parse_command_flags, parse_grou
 from etcdkit.cli.etcdctl2.output import print_line, write, write_error
 from etcdkit.cli.etcdctl2.session import V2Session
 from etcdkit.cli.etcdctl2.table import COMMANDS, GLOBAL_FLAGS, HELP, HELP_FLAG
-from etcdkit.embed.settings.urls import UrlError
 
 PROGRAM: Final = "etcdctl"
 SUMMARY: Final = "a command line client for the keys of API 2"

@@ -16,13 +16,13 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.go_text import UINT64_MAX
+from etcdkit.base.urls import UrlError, parse_url
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl2.client import ClientError, ClientV2
 from etcdkit.cli.etcdctl2.exits import BAD_CONNECTION, SERVER_ERROR, error_line, plain_line
 from etcdkit.cli.etcdctl2.members import NO_ENDPOINTS, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_error
-from etcdkit.embed.settings.urls import UrlError, parse_url
 
 if TYPE_CHECKING:
     import ssl

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.urls import parse_url
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.urls import parse_url
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.bootstrap.join_cluster import RemoteCluster
 from etcdkit.state.members import Member

@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
-from etcdkit.embed.settings.urls import parse_url
 from etcdkit.server.bootstrap.url_match import is_address
 
 if TYPE_CHECKING:

@@ -21,9 +21,9 @@ from urllib.parse import SplitResult, quote, urlencode, urljoin, urlsplit
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.passwords import hide_url_password
+from etcdkit.base.urls import UrlError, parse_url
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, SIZE_MAX, Backoff, Refused
 from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
-from etcdkit.embed.settings.urls import UrlError, parse_url
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch, split_url
 
 # Upstream's client.DefaultRequestTimeout.

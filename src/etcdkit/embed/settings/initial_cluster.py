@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from etcdkit.base.go_text import SPACES
+from etcdkit.base.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.urls import UrlError, parse_urls
 from etcdkit.server.bootstrap.url_match import find_difference, has_host_name
 
 

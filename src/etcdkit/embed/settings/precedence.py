@@ -15,6 +15,7 @@ from __future__ import annotations
 import dataclasses
 from typing import Any, Final
 
+from etcdkit.base.urls import Url, parse_url
 from etcdkit.embed.settings.config import (
     CLIENT_URL_DEFAULT,
     INITIAL_CLUSTER_DEFAULT,
@@ -26,7 +27,6 @@ from etcdkit.embed.settings.errors import ConfigError
 from etcdkit.embed.settings.feature_gates import GATES, format_gates, parse_gates
 from etcdkit.embed.settings.flag_table import BY_NAME, COMMAND_FLAGS, FILE_ONLY
 from etcdkit.embed.settings.flags import ParsedServerFlags
-from etcdkit.embed.settings.urls import Url, parse_url
 from etcdkit.server.settings import NAME_DEFAULT
 
 _FIELDS: Final = {name: flag.config_field for name, flag in (BY_NAME | FILE_ONLY).items()}

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.urls import parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import NotSupportedYet
 from etcdkit.embed.settings.flag_table import REFUSED, ServerFlag, setting_flags
-from etcdkit.embed.settings.urls import parse_url
 
 DEFAULTS: Final = Config()
 

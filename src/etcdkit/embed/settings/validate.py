@@ -12,11 +12,11 @@ from typing import Final
 
 from etcdkit.base.duration import format_duration
 from etcdkit.base.log import silent_logger
+from etcdkit.base.urls import UrlError, check_bind_urls, check_host_urls, parse_url
 from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import AdvertiseUrlsUnset, ConfigError, StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
-from etcdkit.embed.settings.urls import UrlError, check_bind_urls, check_host_urls, parse_url
 from etcdkit.state.auth.token_options import TokenOptionsError, make_tokens
 from etcdkit.transport.tls.ciphers import find_unknown_suite
 

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info
+from etcdkit.base.urls import UrlError, parse_url, split_host_port
 from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.urls import UrlError, parse_url, split_host_port
 from etcdkit.proxy.dialing import CertificateCheck, join_host_port
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
 from etcdkit.proxy.gateway.gateway import TcpGateway

@@ -13,10 +13,10 @@ from starlette.routing import BaseRoute
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.urls import UrlError, parse_url, split_host_port
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.embed.settings.urls import UrlError, parse_url, split_host_port
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
 from etcdkit.proxy.grpc.cluster import Registry
 from etcdkit.proxy.grpc.forwarding import Forwarding

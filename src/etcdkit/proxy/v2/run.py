@@ -9,12 +9,12 @@ from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import parse_url
 from etcdkit.embed.discovery.discovery import find_discovered_cluster
 from etcdkit.embed.discovery.dns import find_cluster_in_dns
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
-from etcdkit.embed.settings.urls import parse_url
 from etcdkit.embed.tls import MemberTls
 from etcdkit.proxy.v2.app import V2Proxy
 from etcdkit.proxy.v2.director import Director

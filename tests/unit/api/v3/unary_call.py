@@ -15,7 +15,7 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.kv import KvApi
 from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
-from etcdkit.embed.settings.urls import read_urls
+from etcdkit.base.urls import read_urls
 from etcdkit.server.server import Server
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import until

@@ -6,9 +6,9 @@ from math import inf
 
 import pytest
 
+from etcdkit.base.urls import UrlError
 from etcdkit.cli.etcdctl2.client import ClientError
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
-from etcdkit.embed.settings.urls import UrlError
 from tests.unit.cli.etcdctl2.fake_member import answer, member_with
 from tests.unit.cli.etcdctl2.test_client import client
 

@@ -75,7 +75,7 @@ def _ask(session: Session, call: Callable[[RpcClient], Answer], peer_urls: list[
     client = session.client()
     if peer_urls is not None:
         # Imported here because only two commands need it.
-        from etcdkit.embed.settings.urls import UrlError, check_url
+        from etcdkit.base.urls import UrlError, check_url
 
         try:
             for url in peer_urls:

@@ -12,6 +12,7 @@ from typing import Final
 
 from etcdkit.admin.http import HttpMessage, Limits, NoResponse, exchange
 from etcdkit.base.go_text import quote_text
+from etcdkit.base.urls import UrlError, parse_url
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl2.answers import read_record
 from etcdkit.cli.etcdctl2.client import ClientError
@@ -19,7 +20,6 @@ from etcdkit.cli.etcdctl2.exits import NOT_HEALTHY, Failure, end_well_when_inter
 from etcdkit.cli.etcdctl2.members import ListedMember, V2MembersClient
 from etcdkit.cli.etcdctl2.output import print_line
 from etcdkit.cli.etcdctl2.session import V2Session
-from etcdkit.embed.settings.urls import UrlError, parse_url
 
 PAUSE_SECONDS: Final = 10
 
