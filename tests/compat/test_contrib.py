@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-import pytest
 import yaml
 
 from etcdkit.server.metrics.families import ELSEWHERE, FAMILIES, HEALTH_FAMILIES, PROXY_FAMILIES
@@ -54,7 +53,6 @@ def test_rules_and_panels_name_metrics_that_are_there() -> None:
     assert {name for name in named if family_of(name) not in known} == set()
 
 
-@pytest.mark.slow
 def test_a_member_shows_the_metrics_that_are_named(tmp_path: Path) -> None:
     with start_reference_cluster(
         tmp_path, 1, binaries=[ours_binary("etcd")], flags=("--metrics=extensive",)

@@ -25,8 +25,6 @@ from tests.reference import clean_environment, free_port
 
 READY = "ready to serve client requests"
 
-pytestmark = pytest.mark.slow
-
 
 class Member:
     """One process, its log read line by line."""
