@@ -42,7 +42,6 @@ def test_each_row_gets_a_figure(tmp_path, scenario):
     assert all(sample.value > 0 for name, sample in samples.items() if "idle" not in name)
 
 
-@pytest.mark.slow
 def test_no_request_at_a_distance_is_faster_than_a_round_trip(tmp_path):
     samples = Distance().measure(Workbench(tmp_path, quick=True), Contender.OURS)
 
