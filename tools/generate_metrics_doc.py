@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from etcdkit.server.metrics.families import ELSEWHERE, FAMILIES, HEALTH_FAMILIES, NOT_HERE, PROXY_FAMILIES, Family
+from etcdkit.server.metrics.families import FAMILIES, NOT_HERE, Family
 
 PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "metrics.md"
 
@@ -35,7 +35,7 @@ Each tells of something that does not exist here. Those marked *0* are shown, an
 
 
 def page_text() -> str:
-    rows = sorted(_row(family) for family in (*FAMILIES, *HEALTH_FAMILIES, *PROXY_FAMILIES, *ELSEWHERE))
+    rows = sorted(_row(family) for family in FAMILIES)
     table = f"\n{len(rows)} families:\n\n| metric | kind | labels | |\n| --- | --- | --- | --- |\n"
     absent = "".join(f"| `{name}`{' *0*' if is_shown else ''} | {why} |\n" for name, is_shown, why in NOT_HERE)
     return INTRODUCTION + table + "".join(rows) + ABSENT + absent

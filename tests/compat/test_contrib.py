@@ -12,7 +12,7 @@ from typing import Final
 
 import yaml
 
-from etcdkit.server.metrics.families import ELSEWHERE, FAMILIES, HEALTH_FAMILIES, PROXY_FAMILIES
+from etcdkit.server.metrics.families import FAMILIES
 from tests.clients.machine import find_program, need
 from tests.compat.test_metrics_real import scrape
 from tests.ours import ours_binary
@@ -46,7 +46,7 @@ def family_of(name: str) -> str:
 
 
 def test_rules_and_panels_name_metrics_that_are_there() -> None:
-    known = {family.name for family in (*FAMILIES, *HEALTH_FAMILIES, *PROXY_FAMILIES, *ELSEWHERE)}
+    known = {family.name for family in FAMILIES}
     named = metrics_named([*rule_expressions(), *panel_expressions()])
 
     assert len(named) > 25

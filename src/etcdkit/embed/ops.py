@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from prometheus_client.core import CollectorRegistry
-
 from etcdkit.api.ops.source import RaisedAlarm
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.base.ids import format_id
-from etcdkit.embed.metrics_refresh import refresh
 from etcdkit.embed.traffic import refresh_traffic
 from etcdkit.pb import rpc_pb2
-from etcdkit.server.metrics.registry import Metrics
+from etcdkit.server.metrics.families import FAMILIES
+from etcdkit.server.metrics.readers import refresh
 from etcdkit.server.metrics.source import HealthCounts
+from etcdkit.server.metrics.text_format import MetricsPage, build_family
 from etcdkit.server.server import Server
 from etcdkit.state.alarm import name_alarm
 
@@ -24,13 +23,11 @@ class ServerOps:
     def __init__(self, server: Server, traffic: Traffic | None = None) -> None:
         self._traffic = traffic
         self._server = server
-        self._source = server.metrics
-        self._source.server_version = server.settings.behavior.version
-        self._metrics = Metrics(CollectorRegistry(), self._source, refresh=lambda source: refresh(source, server))
+        self._page = MetricsPage()
 
     @property
     def health(self) -> HealthCounts:
-        return self._source.health
+        return self._server.metrics.health
 
     def versions(self) -> Mapping[str, str]:
         return self._server.membership.describe_versions(is_replaying=self._server.replay.is_running)
@@ -54,9 +51,11 @@ class ServerOps:
             await self._server.service.wait_linearizable()
 
     def metrics_text(self) -> bytes:
+        server = self._server
         if self._traffic is not None:
-            refresh_traffic(self._source, self._traffic)
-        return self._metrics.text()
+            refresh_traffic(server.metrics, self._traffic)
+        refresh(server)
+        return self._page.text(build_family(f.name, f.kind, f.help, f.read(server), f.labels) for f in FAMILIES)
 
     def raft_status(self) -> Mapping[str, object]:
         member = self._server.raft

@@ -18,6 +18,7 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.traffic import open_audit_log
 from etcdkit.pb.rpc_table import RPC_BY_NAME
 from etcdkit.server.metrics.histogram import Histogram
+from etcdkit.server.metrics.readers import time_methods
 from etcdkit.server.metrics.source import REQUEST_BUCKETS
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
@@ -82,7 +83,7 @@ class Services:
                 (name, stage_of(name)): int(is_on) for name, is_on in config.gates.items()
             }
         if config.metrics == EXTENSIVE:
-            _time_calls(server)
+            time_methods(server.metrics)
         if config.has_pprof:
             log_info(server.log, "pprof is enabled", path="/debug/pprof")
         open_audit_log(api.traffic, config)
@@ -192,13 +193,6 @@ def _import_web() -> type[Web]:
     from etcdkit.embed.web import Web
 
     return Web
-
-
-def _time_calls(server: Server) -> None:
-    # Imported here, because it is rarely needed.
-    from etcdkit.server.metrics.registry import time_methods
-
-    time_methods(server.metrics)
 
 
 def _time_events(server: Server, write_events: Callable[[], None]) -> Callable[[], None]:

@@ -107,7 +107,7 @@ class Server:
         self.member_id, self.cluster_id = recovered.member_id, recovered.cluster_id
         self.recovered, self.backend = recovered, backend
         self.request_ids = RequestIdGenerator(self.member_id, environment.wall_ns() // 10**6)
-        self.metrics = MetricsSource(server_id=format_id(self.member_id))
+        self.metrics = MetricsSource()
         self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
         self.passwords = PasswordHasher(settings.bcrypt_cost, self.log)

@@ -1,9 +1,6 @@
-"""The values of one member's metrics: plain numbers and histograms, which the other modules update.
+"""The values of one member's metrics that have no other home: mostly histograms, which the other modules update.
 
-There are two ways to update a value:
-
-  * directly: `source.lease_granted_total += 1`, `source.wal_fsync_duration_seconds.observe(took)`;
-  * keep it elsewhere, and copy it in the `refresh` that `Metrics` calls before each scrape.
+A number that another module keeps anyway is not copied here: its row in `families` reads it at each scrape.
 
 Attributes have the names of the metrics without `etcd_` and the subsystem. Metrics with labels are dictionaries; the
 key is the tuple of label values, in the order of `etcdkit.server.metrics.families`. A family without children is not
@@ -25,7 +22,6 @@ APPLY_BUCKETS: Final = exponential_buckets(0.0001, 2, 20)
 REQUEST_BUCKETS: Final = exponential_buckets(0.001, 2, 14)
 DEFRAG_BUCKETS: Final = exponential_buckets(0.1, 2, 13)
 SNAPSHOT_BUCKETS: Final = exponential_buckets(0.01, 2, 17)
-SNAP_DB_FSYNC_BUCKETS: Final = exponential_buckets(0.001, 2, 14)
 SNAP_DB_SAVE_BUCKETS: Final = exponential_buckets(0.1, 2, 10)
 HASH_BUCKETS: Final = exponential_buckets(0.01, 2, 15)
 COMPACTION_PAUSE_MS_BUCKETS: Final = exponential_buckets(1, 2, 13)
@@ -94,29 +90,8 @@ class MetricsSource:
     """The numbers of one member."""
 
     # Server
-    server_id: str = ""  # hexadecimal
-    server_version: str = ""
-    cluster_version: str = ""  # major.minor; empty until decided
-    has_leader: int = 0
-    is_leader: int = 0
-    is_learner: int = 0
-    leader_changes_seen_total: int = 0
-    heartbeat_send_failures_total: int = 0
-    learner_promote_successes: int = 0
-    learner_promote_failures: Counts = field(default_factory=dict)  # Reason
-    proposals_committed_total: int = 0
-    proposals_applied_total: int = 0
-    proposals_pending: int = 0
-    proposals_failed_total: int = 0
-    slow_apply_total: int = 0
-    slow_read_indexes_total: int = 0
-    read_indexes_failed_total: int = 0
-    quota_backend_bytes: int = 0
-    auto_compaction_enabled: int = 0
-    leader_changes_last_hour: int = 0
     disk_free_bytes: int = 0
     defrag_needed_bytes: int = 0
-    snapshot_apply_in_progress_total: int = 0
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
     audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason
@@ -127,92 +102,37 @@ class MetricsSource:
     health: HealthCounts = field(default_factory=HealthCounts)
 
     # mvcc
-    put_total: int = 0
-    delete_total: int = 0
-    range_total: int = 0
-    txn_total: int = 0
-    current_revision: int = 0
-    compact_revision: int = 0
-    keys_total: int = 0
-    total_put_size_in_bytes: int = 0
-    db_total_size_in_bytes: int = 0
     db_total_size_in_use_in_bytes: int = 0
-    db_open_read_transactions: int = 0
-    db_compaction_keys_total: int = 0
     db_compaction_last: float = 0  # Unix seconds
     hash_duration_seconds: Histogram = _histogram(HASH_BUCKETS)
     hash_rev_duration_seconds: Histogram = _histogram(HASH_BUCKETS)
     db_compaction_pause_duration_milliseconds: Histogram = _histogram(COMPACTION_PAUSE_MS_BUCKETS)
     db_compaction_total_duration_milliseconds: Histogram = _histogram(COMPACTION_TOTAL_MS_BUCKETS)
-    index_compaction_pause_duration_milliseconds: Histogram = _histogram(INDEX_COMPACTION_PAUSE_MS_BUCKETS)
 
     # Watches
-    events_total: int = 0
-    pending_events_total: int = 0
-    slow_watcher_total: int = 0
-    watcher_total: int = 0
-    watch_stream_total: int = 0
     watch_send_duration_seconds: Histogram | None = None
     watch_send_duration_per_event_seconds: Histogram | None = None
     watch_send_not_measured: Histogram | None = None  # stays empty
 
     # Leases
-    lease_granted_total: int = 0
-    lease_renewed_total: int = 0
-    lease_revoked_total: int = 0
-    lease_expired_total: int = 0
     lease_ttl_total: Histogram = _histogram(LEASE_TTL_BUCKETS)
-
-    # Auth
-    auth_revision: int = 1
 
     # Disk
     wal_fsync_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
     wal_write_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
-    wal_write_bytes_total: int = 0
     backend_commit_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
-    backend_commit_rebalance_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
-    backend_commit_spill_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
-    backend_commit_write_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
     backend_defrag_duration_seconds: Histogram = _histogram(DEFRAG_BUCKETS)
     backend_snapshot_duration_seconds: Histogram = _histogram(SNAPSHOT_BUCKETS)
     defrag_inflight: int = 0
     snap_save_marshalling_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
     snap_save_total_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
     snap_fsync_duration_seconds: Histogram = _histogram(DISK_BUCKETS)
-    snap_db_fsync_duration_seconds: Histogram = _histogram(SNAP_DB_FSYNC_BUCKETS)
     snap_db_save_total_duration_seconds: Histogram = _histogram(SNAP_DB_SAVE_BUCKETS)
-
-    # v2 store
-    store_reads_total: Counts = field(default_factory=dict)  # action
-    store_writes_total: Counts = field(default_factory=dict)  # action
-    store_reads_failed_total: Counts = field(default_factory=dict)  # action
-    store_writes_failed_total: Counts = field(default_factory=dict)  # action
-    store_expires_total: int = 0
-    store_watch_requests_total: int = 0
-    store_watchers: int = 0
 
     # Network
     find_certificate_expiries: Callable[[], Mapping[str, int]] = dict
-    certificate_expiry_timestamp_seconds: Counts = field(default_factory=dict)  # path
-    network_receive_bytes_total: int | None = None
-    network_transmit_bytes_total: int | None = None
-    known_peers: Counts = field(default_factory=dict)  # Local, Remote
-    active_peers: Counts = field(default_factory=dict)  # Local, Remote
-    disconnected_peers_total: Counts = field(default_factory=dict)  # Local, Remote
-    peer_sent_bytes_total: Counts = field(default_factory=dict)  # To
-    peer_received_bytes_total: Counts = field(default_factory=dict)  # From
-    peer_sent_failures_total: Counts = field(default_factory=dict)  # To
-    peer_received_failures_total: Counts = field(default_factory=dict)  # From
     peer_round_trip_time_seconds: Histograms = field(default_factory=dict)  # To
-    server_stream_failures_total: Counts = field(default_factory=dict)  # Type, API
-    snapshot_send_success: Counts = field(default_factory=dict)  # To
-    snapshot_send_failures: Counts = field(default_factory=dict)  # To
-    snapshot_send_inflights_total: Counts = field(default_factory=dict)  # To
     snapshot_send_total_duration_seconds: Histograms = field(default_factory=dict)  # To
-    snapshot_receive_success: Counts = field(default_factory=dict)  # From
-    snapshot_receive_failures: Counts = field(default_factory=dict)  # From
-    snapshot_receive_inflights_total: Counts = field(default_factory=dict)  # From
     snapshot_receive_total_duration_seconds: Histograms = field(default_factory=dict)  # From
 
     # gRPC. The counts of `grpc_methods` are the transport's own objects, read at each scrape.

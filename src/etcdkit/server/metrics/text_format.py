@@ -9,11 +9,20 @@ Families are sorted by name, a family's samples keep their order, and labels are
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
-from typing import Final
+from typing import Final, Literal
 
-from prometheus_client.core import Metric
+from prometheus_client import GCCollector, PlatformCollector, ProcessCollector
+from prometheus_client.core import CollectorRegistry, Metric
+
+from etcdkit.server.metrics.histogram import Histogram
+from etcdkit.server.metrics.source import Labels
+
+Kind = Literal["counter", "gauge", "histogram"]
+Child = float | Histogram
+# A family with labels has children: a mapping is shown sorted, a sequence in its own order. None is not shown.
+MetricValue = Child | Mapping[Labels, Child] | Sequence[tuple[Labels, Child]] | None
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -21,6 +30,42 @@ CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 EXPONENT_MIN: Final = -4
 EXPONENT_MAX: Final = 6
 PLAIN_BELOW: Final = 10**EXPONENT_MAX
+
+
+class MetricsPage:
+    """The body of /metrics: the families of one member or proxy, and those of the process."""
+
+    def __init__(self) -> None:
+        self._process = CollectorRegistry()
+        for collector in (ProcessCollector, PlatformCollector, GCCollector):
+            collector(registry=self._process)
+
+    def text(self, families: Iterable[Metric]) -> bytes:
+        return write_text([*(family for family in families if family.samples), *self._process.collect()])
+
+
+def build_family(name: str, kind: Kind, help_text: str, value: MetricValue, label_names: Labels = ()) -> Metric:
+    family = Metric(name, help_text, kind)
+    if isinstance(value, Mapping):
+        value = sorted(value.items())
+    if isinstance(value, Sequence):
+        for labels, child in value:
+            _add_child(family, dict(zip(label_names, labels, strict=True)), child)
+    elif value is not None:
+        _add_child(family, {}, value)
+    return family
+
+
+def _add_child(family: Metric, labels: dict[str, str], child: Child) -> None:
+    if not isinstance(child, Histogram):
+        family.add_sample(family.name, labels, child)
+        return
+    total = 0
+    for bound, count in zip((*child.bounds, float("inf")), child.counts, strict=True):
+        total += count
+        family.add_sample(family.name + "_bucket", {**labels, "le": format_float(bound)}, total)
+    family.add_sample(family.name + "_sum", labels, child.sum)
+    family.add_sample(family.name + "_count", labels, total)
 
 
 def write_text(families: Iterable[Metric]) -> bytes:

@@ -11,15 +11,18 @@ from collections.abc import Callable
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from prometheus_client.core import CollectorRegistry, CounterMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, Metric
 from prometheus_client.parser import text_string_to_metric_families
 
+from etcdkit.embed.ops import ServerOps
 from etcdkit.server.metrics.families import FAMILIES
 from etcdkit.server.metrics.histogram import Histogram, exponential_buckets
-from etcdkit.server.metrics.registry import Metrics, method_labels, time_methods
-from etcdkit.server.metrics.source import APPLY_BUCKETS, DISK_BUCKETS, GrpcMethodCounts, MetricsSource
+from etcdkit.server.metrics.readers import method_labels, time_methods
+from etcdkit.server.metrics.source import APPLY_BUCKETS, DISK_BUCKETS
 from etcdkit.server.metrics.text_format import format_float, write_text
 from tests.reference import REPOSITORY
+from tests.unit.embed.running_server import running_server
+from tests.unit.event_loop import run
 
 
 class Counts:
@@ -33,12 +36,27 @@ class Counts:
     observe: Callable[[float], None] | None = None
 
 
-def lines_of(source: MetricsSource) -> list[str]:
-    return Metrics(CollectorRegistry(), source).text().decode().splitlines()
+def with_server(test):
+    """Run a test with a member that leads its own cluster."""
+
+    def in_a_loop(tmp_path):
+        async def scenario():
+            async with running_server(tmp_path) as (server, _):
+                test(server)
+
+        run(scenario())
+
+    return in_a_loop
 
 
-def test_plain_numbers() -> None:
-    lines = lines_of(MetricsSource(put_total=2, quota_backend_bytes=2147483648, range_total=9))
+def lines_of(server) -> list[str]:
+    return ServerOps(server).metrics_text().decode().splitlines()
+
+
+@with_server
+def test_plain_numbers(server) -> None:
+    server.store.counters.puts, server.store.counters.ranges = 2, 9
+    lines = lines_of(server)
 
     assert "# TYPE etcd_mvcc_put_total counter" in lines
     assert "etcd_mvcc_put_total 2" in lines
@@ -47,31 +65,33 @@ def test_plain_numbers() -> None:
     assert {"etcd_mvcc_range_total 9", "etcd_debugging_mvcc_range_total 9"} <= set(lines)
 
 
-def test_every_family_of_the_table_reads_an_attribute_that_is_there() -> None:
-    source = MetricsSource()
+@with_server
+def test_every_family_of_the_table_reads_a_value_of_its_kind(server) -> None:
+    shown = [line.split()[2] for line in lines_of(server) if line.startswith("# TYPE")]
+    assert len(shown) == len(set(shown))
     for family in FAMILIES:
-        value = getattr(source, family.attribute)
-        if family.labels:
-            assert value == {}
-        elif value is None:
-            assert "From 3." in family.help
+        value = family.read(server)
+        if value is None:
+            assert "From 3." in family.help or family.labels or family.name in shown
+        elif family.labels:
+            assert isinstance(value, dict | list), family.name
         else:
             assert isinstance(value, Histogram) == (family.kind == "histogram"), family.name
 
 
-def test_families_without_children_are_not_shown() -> None:
-    source = MetricsSource()
-    assert not any("etcd_network_active_peers" in line for line in lines_of(source))
-    source.active_peers[("a", "b")] = 1
+@with_server
+def test_families_without_children_are_not_shown(server) -> None:
+    assert not any("etcd_network_active_peers" in line for line in lines_of(server))
+    server.peers.network.metrics().active[0xB] = 1
 
-    assert 'etcd_network_active_peers{Local="a",Remote="b"} 1' in lines_of(source)
+    assert 'etcd_network_active_peers{Local="d46c78f094ae4bda",Remote="b"} 1' in lines_of(server)
 
 
-def test_histograms_add_up_and_end_in_infinity() -> None:
-    source = MetricsSource()
-    source.wal_fsync_duration_seconds.observe_many([0.001, 0.0015, 100.0])
-    name = "etcd_disk_wal_fsync_duration_seconds"
-    lines = [line for line in lines_of(source) if line.startswith(name)]
+@with_server
+def test_histograms_add_up_and_end_in_infinity(server) -> None:
+    server.metrics.snap_fsync_duration_seconds.observe_many([0.001, 0.0015, 100.0])
+    name = "etcd_snap_fsync_duration_seconds"
+    lines = [line for line in lines_of(server) if line.startswith(name)]
 
     assert lines[:3] == [
         f'{name}_bucket{{le="0.001"}} 1',
@@ -81,26 +101,27 @@ def test_histograms_add_up_and_end_in_infinity() -> None:
     assert lines[-3:] == [f'{name}_bucket{{le="+Inf"}} 3', f"{name}_sum 100.0025", f"{name}_count 3"]
 
 
-def test_labels_are_sorted_and_le_is_last() -> None:
-    source = MetricsSource()
-    source.apply_duration_seconds[("v3", "Put", "true")] = Histogram(APPLY_BUCKETS)
+@with_server
+def test_labels_are_sorted_and_le_is_last(server) -> None:
+    server.metrics.apply_duration_seconds[("v3", "Put", "true")] = Histogram(APPLY_BUCKETS)
+    line = 'etcd_server_apply_duration_seconds_bucket{op="Put",success="true",version="v3",le="0.0001"} 0'
 
-    assert 'etcd_server_apply_duration_seconds_bucket{op="Put",success="true",version="v3",le="0.0001"} 0' in lines_of(
-        source
-    )
-
-
-def test_identities_are_labels() -> None:
-    lines = lines_of(MetricsSource(server_id="8e9e05c52164694d", server_version="3.5.33"))
-
-    assert 'etcd_server_id{server_id="8e9e05c52164694d"} 1' in lines
-    assert 'etcd_server_version{server_version="3.5.33"} 1' in lines
-    assert not any(line.startswith("etcd_cluster_version") for line in lines)
+    assert line in lines_of(server)
 
 
-def test_grpc_methods_are_shown_with_every_code() -> None:
-    source = MetricsSource(grpc_methods={b"/etcdserverpb.KV/Put": Counts()})
-    lines = lines_of(source)
+@with_server
+def test_identities_are_labels(server) -> None:
+    lines = lines_of(server)
+
+    assert 'etcd_server_id{server_id="d46c78f094ae4bda"} 1' in lines
+    assert f'etcd_server_version{{server_version="{server.settings.behavior.version}"}} 1' in lines
+    assert not any('cluster_version=""' in line for line in lines)
+
+
+@with_server
+def test_grpc_methods_are_shown_with_every_code(server) -> None:
+    server.metrics.grpc_methods = {b"/etcdserverpb.KV/Put": Counts()}
+    lines = lines_of(server)
     labels = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
 
     assert f"grpc_server_started_total{{{labels}}} 3" in lines
@@ -117,37 +138,38 @@ def test_kinds_of_methods() -> None:
     assert method_labels(b"/grpc.health.v1.Health/Check") == ("unary", "grpc.health.v1.Health", "Check")
 
 
-def test_health_checks_are_shown() -> None:
-    source = MetricsSource()
-    source.health.record(kind="readyz", name="linearizable_read", passed=False)
-    lines = lines_of(source)
+@with_server
+def test_health_checks_are_shown(server) -> None:
+    server.metrics.health.record(kind="readyz", name="linearizable_read", passed=False)
+    lines = lines_of(server)
 
     assert 'etcd_server_healthcheck{name="linearizable_read",type="readyz"} 0' in lines
     assert 'etcd_server_healthchecks_total{name="linearizable_read",status="error",type="readyz"} 1' in lines
 
 
-def test_numbers_are_refreshed_at_each_scrape() -> None:
-    source = MetricsSource()
+@with_server
+def test_numbers_are_read_at_each_scrape(server) -> None:
+    ops = ServerOps(server)
+    ops.metrics_text()
+    server.store.counters.puts = 2
 
-    def refresh(target: MetricsSource) -> None:
-        target.put_total += 1
-
-    metrics = Metrics(CollectorRegistry(), source, refresh)
-    metrics.text()
-
-    assert b"\netcd_mvcc_put_total 2\n" in metrics.text()
+    assert b"\netcd_mvcc_put_total 2\n" in ops.metrics_text()
 
 
-def test_two_members_of_one_process_do_not_meet() -> None:
-    first = Metrics(CollectorRegistry(), MetricsSource(put_total=1))
-    second = Metrics(CollectorRegistry(), MetricsSource(put_total=2))
+def test_two_members_of_one_process_do_not_meet(tmp_path) -> None:
+    async def scenario():
+        async with running_server(tmp_path / "a") as (first, _), running_server(tmp_path / "b") as (second, _):
+            first.store.counters.puts, second.store.counters.puts = 1, 2
 
-    assert b"\netcd_mvcc_put_total 1\n" in first.text()
-    assert b"\netcd_mvcc_put_total 2\n" in second.text()
+            assert "etcd_mvcc_put_total 1" in lines_of(first)
+            assert "etcd_mvcc_put_total 2" in lines_of(second)
+
+    run(scenario())
 
 
-def test_prometheus_reads_it() -> None:
-    text = Metrics(CollectorRegistry(), MetricsSource(grpc_methods={b"/a.B/C": Counts()})).text().decode()
+@with_server
+def test_prometheus_reads_it(server) -> None:
+    text = ServerOps(server).metrics_text().decode()
     families = {family.name: family for family in text_string_to_metric_families(text)}
 
     assert families["etcd_disk_wal_write_bytes_total"].type == "gauge"
@@ -228,14 +250,15 @@ def test_a_histogram_counts_as_a_naive_one(values: list[float]) -> None:
     assert histogram.count == len(values)
 
 
-def test_requests_are_counted_by_what_the_client_says_of_itself() -> None:
-    counts: dict[bytes, GrpcMethodCounts] = {
+@with_server
+def test_requests_are_counted_by_what_the_client_says_of_itself(server) -> None:
+    server.metrics.grpc_methods = {
         b"/etcdserverpb.KV/Put": Counts(),
         b"/etcdserverpb.KV/Range": Counts(),
         b"/etcdserverpb.Watch/Watch": Counts(),
     }
 
-    lines = [line for line in lines_of(MetricsSource(grpc_methods=counts)) if "client_requests_total{" in line]
+    lines = [line for line in lines_of(server) if "client_requests_total{" in line]
 
     assert lines == [
         'etcd_server_client_requests_total{client_api_version="3.5",type="stream"} 1',
@@ -245,16 +268,17 @@ def test_requests_are_counted_by_what_the_client_says_of_itself() -> None:
     ]
 
 
-def test_handling_times_are_shown_for_every_method_once_they_are_wanted() -> None:
+@with_server
+def test_handling_times_are_shown_for_every_method_once_they_are_wanted(server) -> None:
     method = Counts()
-    source = MetricsSource(grpc_methods={b"/etcdserverpb.KV/Put": method})
-    time_methods(source)
+    server.metrics.grpc_methods = {b"/etcdserverpb.KV/Put": method}
+    time_methods(server.metrics)
     name = 'grpc_server_handling_seconds_count{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
 
-    assert f"{name} 0" in lines_of(source)
+    assert f"{name} 0" in lines_of(server)
     assert method.observe is not None
     method.observe(0.3)
-    assert f"{name} 1" in lines_of(source)
+    assert f"{name} 1" in lines_of(server)
 
 
 def test_the_documentation_is_fresh() -> None:
