@@ -25,7 +25,7 @@ from typing import Any, Final
 
 from websockets.sync.client import ClientConnection, connect
 
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 
 LOOK_SECONDS: Final = 0.03
 # Nothing leaves the machine, and nothing disturbs a picture.
@@ -71,10 +71,7 @@ class Browser:
 
     def __enter__(self) -> Browser:
         port_file = self._profile / "DevToolsActivePort"
-        until = time.monotonic() + PATIENCE_SECONDS
-        while not (port_file.exists() and port_file.read_text().count("\n")):
-            assert self._process.poll() is None and time.monotonic() < until, "Chromium does not start"
-            time.sleep(LOOK_SECONDS)
+        wait_until(lambda: port_file.exists() and port_file.read_text().count("\n"), "Chromium", needs=self._process)
         port, path = port_file.read_text().split("\n")[:2]
         address = f"ws://127.0.0.1:{port}{path}"
         self._connection = self._resources.enter_context(

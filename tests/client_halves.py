@@ -8,11 +8,10 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
-import time
 from contextlib import asynccontextmanager
 
 from etcdkit import AsyncClient, Client
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import until
 
 HALVES = {"sync": Client, "async": AsyncClient}
 
@@ -69,14 +68,6 @@ def in_thread(coroutine):
 def beside(client, coroutine):
     """Start it in a task, or for the synchronous client in a thread; return a future."""
     return asyncio.create_task(coroutine) if isinstance(client, AsyncClient) else in_thread(coroutine)
-
-
-async def until(condition):
-    """Return when the condition holds; it may be a coroutine function."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not await done(condition()):
-        assert time.monotonic() < deadline, "the condition never held"
-        await asyncio.sleep(0.01)
 
 
 async def until_count(client, prefix, count):

@@ -18,7 +18,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from tests.patience import PATIENCE_SECONDS
@@ -205,13 +205,6 @@ class RunningCluster:
             except RuntimeError as error:
                 if not any(text in str(error) for text in passing) or time.monotonic() > deadline:
                     raise
-
-    def wait_until(self, condition: Callable[[], bool]) -> None:
-        """Wait for something that the members agree on sooner or later."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not condition():
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"not so after {PATIENCE_SECONDS} s")
 
     def stop(self) -> None:
         """End all members: everybody is told first, for a leader hands over before it goes."""

@@ -20,8 +20,7 @@ from typing import Any, Final
 
 import yaml
 
-from tests.clients.waiting import wait_until
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port
 
 SCOPE: Final = "demo"
@@ -107,7 +106,7 @@ class PatroniNode:
         postmaster = self._postmaster()
         if postmaster and by == signal.SIGKILL:
             os.kill(postmaster, by)
-            wait_until("the postmaster is gone", lambda: not _lives(postmaster))
+            wait_until(lambda: not _lives(postmaster), "the postmaster is gone")
 
     def _postmaster(self) -> int | None:
         try:

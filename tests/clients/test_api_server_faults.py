@@ -8,8 +8,8 @@ from pathlib import Path
 from etcdkit.client.rpc.client import RpcClient
 from tests.clients.api_server import Storage
 from tests.clients.controllers import LAST, OBJECTS, Controller, Lister, Reflector, Rival, Worker, wait_steps
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 MEMBERS = 3
@@ -20,7 +20,7 @@ def break_members(cluster: RunningCluster, controllers: list[Controller]) -> Non
     """Kill the leader, then somebody else; each time the others go on, and it comes back."""
 
     def work() -> None:
-        wait_steps(controllers, STEPS_BETWEEN_FAULTS, lambda goal: wait_until("controllers get further", goal))
+        wait_steps(controllers, STEPS_BETWEEN_FAULTS, lambda goal: wait_until(goal, "controllers get further"))
 
     work()
     for leads in (True, False):
@@ -56,7 +56,7 @@ def test_controllers_while_members_die(tmp_path: Path) -> None:
             worker.start()
         try:
             break_members(cluster, controllers)
-            wait_until("they compacted", lambda: sum(rival.compactions for rival in rivals) > 2)
+            wait_until(lambda: sum(rival.compactions for rival in rivals) > 2, "they compacted")
         finally:
             stop.set()
             for controller in controllers:

@@ -6,9 +6,8 @@ from pathlib import Path
 
 from tests.clients.machine import UNPACKED, need
 from tests.clients.running import run_program
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 
 
@@ -41,4 +40,4 @@ def test_commands_for_the_whole_cluster(tmp_path: Path) -> None:
         assert [row[0] for row in rows("endpoint", "status", "--cluster")] == sorted(urls)
         assert [row[0] for row in rows("endpoint", "hashkv")] == sorted(urls)
         assert len(rows("defrag", "--cluster")) == 3
-        wait_until("the leader gives way", moves_leader)
+        wait_until(moves_leader, "the leader gives way")

@@ -16,8 +16,8 @@ import pytest
 from tests.clients.environments import python_environment
 from tests.clients.machine import DATABASE_USER, as_a_user, find_postgresql, need
 from tests.clients.patroni_node import SCOPE, PatroniNode, Programs
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 LEADS, FOLLOWS = ("leader", "running"), ("replica", "streaming")
@@ -56,7 +56,7 @@ def start_members(tmp_path: Path, size: int, *flags: str) -> RunningCluster:
 
 def wait_for_roles(seen_by: PatroniNode, leader: PatroniNode, replica: PatroniNode) -> None:
     wanted = {leader.name: LEADS, replica.name: FOLLOWS}
-    wait_until(f"{wanted} as {seen_by.name} sees it", lambda: wanted.items() <= seen_by.roles().items())
+    wait_until(lambda: wanted.items() <= seen_by.roles().items(), f"{wanted} as {seen_by.name} sees it")
 
 
 def wait_until_it_leads(node: PatroniNode) -> None:
@@ -70,7 +70,7 @@ def wait_until_it_leads(node: PatroniNode) -> None:
         except RuntimeError:  # the database just restarts
             return False
 
-    wait_until(f"{node.name} leads", leads)
+    wait_until(leads, f"{node.name} leads")
 
 
 def check_replicated(leader: PatroniNode, replica: PatroniNode, text: str) -> None:
@@ -81,7 +81,7 @@ def check_replicated(leader: PatroniNode, replica: PatroniNode, text: str) -> No
         there = replica.sql("select to_regclass('note') is not null") == "t\n"
         return there and text in replica.sql("select * from note")
 
-    wait_until("the replica has it", has_it)
+    wait_until(has_it, "the replica has it")
 
 
 @pytest.mark.parametrize("api", ["etcd3", "etcd"])
@@ -154,5 +154,5 @@ def test_patroni_as_a_user_of_its_own(
         member.kill()
         member.start()
         node.patronictl("edit-config", SCOPE, "--set", "maximum_lag_on_failover=4711", "--force", "--quiet")
-        wait_until("it knows", lambda: (node.says("/config") or {}).get("maximum_lag_on_failover") == 4711)
+        wait_until(lambda: (node.says("/config") or {}).get("maximum_lag_on_failover") == 4711, "it knows")
         wait_until_it_leads(node)

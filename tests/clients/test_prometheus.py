@@ -13,9 +13,9 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import watch_request
 from tests.clients.machine import find_program, need
 from tests.clients.prometheus import Prometheus, hasten
-from tests.clients.waiting import wait_until
 from tests.compat.test_contrib import RULES, panel_expressions
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import start_reference_cluster
 
 # They say that the machine is slow, which one full of tests may be.
@@ -56,13 +56,13 @@ def test_alerts_and_panels(tmp_path: Path) -> None:
         rules = hasten(yaml.safe_load(RULES.read_text()))
         user = threading.Thread(target=use, args=(targets, stop))
         with Prometheus(program, tmp_path, targets, rules) as prometheus:
-            wait_until("it answers", prometheus.is_ready)
+            wait_until(prometheus.is_ready, "it answers")
             user.start()
             try:
-                wait_until("it scrapes", lambda: len(prometheus.query("up == 1")) == 3)
-                wait_until("every panel shows something", lambda: not without_data(prometheus))
+                wait_until(lambda: len(prometheus.query("up == 1")) == 3, "it scrapes")
+                wait_until(lambda: not without_data(prometheus), "every panel shows something")
                 wait_until(
-                    "every rule was looked at", lambda: all(rule["health"] == "ok" for rule in prometheus.rules())
+                    lambda: all(rule["health"] == "ok" for rule in prometheus.rules()), "every rule was looked at"
                 )
             finally:
                 stop.set()
@@ -71,12 +71,12 @@ def test_alerts_and_panels(tmp_path: Path) -> None:
 
             leader = cluster.leader()
             leader.kill()
-            wait_until("its alert", lambda: ("EtcdkitMemberDown", leader.endpoint) in prometheus.firing())
+            wait_until(lambda: ("EtcdkitMemberDown", leader.endpoint) in prometheus.firing(), "its alert")
             assert bad_alerts(prometheus) == {("EtcdkitMemberDown", leader.endpoint)}
 
             second, third = (member for member in cluster.members if member is not leader)
             second.kill()
             expected = {("EtcdkitMemberDown", member.endpoint) for member in (leader, second)}
             expected |= {("EtcdkitQuorumAtRisk", ""), ("EtcdkitNoLeader", third.endpoint)}
-            wait_until("the alerts of a lost majority", lambda: expected <= prometheus.firing())
+            wait_until(lambda: expected <= prometheus.firing(), "the alerts of a lost majority")
             assert bad_alerts(prometheus) == expected

@@ -14,10 +14,9 @@ import pytest
 
 from tests.clients.installed import started
 from tests.clients.machine import find_program, need
-from tests.clients.waiting import wait_until
 from tests.e2e.hosts import Hosts
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
 
 ADDRESS = "192.168.10.50"
@@ -59,13 +58,13 @@ def test_the_address_follows_the_leader(tmp_path: Path, host: Sequence[str]) -> 
         )
         try:
             run(etcdctl, "set", LEADER_KEY, "one")
-            wait_until("it leads", has_address)
+            wait_until(has_address, "it leads")
             run(etcdctl, "set", LEADER_KEY, "two")
-            wait_until("another one leads", lambda: not has_address())
+            wait_until(lambda: not has_address(), "another one leads")
             run(etcdctl, "set", LEADER_KEY, "one")
-            wait_until("it leads again", has_address)
+            wait_until(has_address, "it leads again")
             run(etcdctl, "set", "--ttl=1", LEADER_KEY, "one")
-            wait_until("it led, and is gone", lambda: not has_address())
+            wait_until(lambda: not has_address(), "it led, and is gone")
         finally:
             manager.terminate()
             manager.wait(PATIENCE_SECONDS)

@@ -13,7 +13,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.client import RpcClient
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
 # A loaded machine with two cores: what does not come about in this time never will.
@@ -102,10 +102,7 @@ def _tell(members: Sequence[ClusterMember], views: Sequence[View]) -> str:
 
 def promote(cluster: RunningCluster, member: ClusterMember) -> None:
     """Promote a learner as soon as it has caught up and told its name."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not _is_promoted(cluster, member):
-        assert time.monotonic() < deadline, f"{member.name} cannot be promoted"
-        time.sleep(PAUSE_SECONDS)
+    wait_until(lambda: _is_promoted(cluster, member), f"the promotion of {member.name}", pause_seconds=PAUSE_SECONDS)
 
 
 def _is_promoted(cluster: RunningCluster, member: ClusterMember) -> bool:

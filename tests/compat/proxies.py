@@ -8,8 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.clients.waiting import wait_until
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
 
 
@@ -37,7 +36,7 @@ def running_proxy(binary: Path, words: Sequence[str], log_path: Path, *, ready: 
         return ready in proxy.log()
 
     try:
-        wait_until(f"the proxy says {ready!r}", is_ready)
+        wait_until(is_ready, f"the proxy says {ready!r}")
         yield proxy
     finally:
         process.terminate()

@@ -11,7 +11,7 @@ from tests.compat.secured import SecuredCluster, call
 from tests.compat.test_newer_clusters_real import lower
 from tests.compat.v2_http import ask_once
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 
 
@@ -21,7 +21,7 @@ def wait_version(cluster, version):
             told = json.load(response)
         return told["etcdcluster"] == told["storage"] == version
 
-    cluster.wait_until(lambda: all(map(has_it, cluster.members)))
+    wait_until(lambda: all(map(has_it, cluster.members)))
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import pytest
 
 from etcdkit.admin.archive.folder import list_archives
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import (
     REPOSITORY,
     RunningEtcd,
@@ -95,9 +95,9 @@ def test_the_last_member_of_a_lost_majority_gives_a_snapshot(tmp_path: Path) -> 
     with start_reference_cluster(tmp_path, 2) as cluster:
         last, lost = cluster.members
         cluster.ctl("put", "key", "value")
-        cluster.wait_until(lambda: ctl(last.endpoint, "get", "key").stdout == "key\nvalue\n")
+        wait_until(lambda: ctl(last.endpoint, "get", "key").stdout == "key\nvalue\n")
         lost.kill()
-        cluster.wait_until(lambda: "no leader" in ctl(last.endpoint, "endpoint", "status").stdout)
+        wait_until(lambda: "no leader" in ctl(last.endpoint, "endpoint", "status").stdout)
 
         done = ctl(last.endpoint, "snapshot", "save", f"{tmp_path}/saved")
 

@@ -23,7 +23,7 @@ from tests.compat.test_auth_matrix_real import ask_stream
 from tests.compat.test_gateway_real import ask
 from tests.compat.test_metrics_real import scrape
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 
 UNKNOWN_ORDER = pb.RangeRequest(key=b"a", sort_order=77)
@@ -151,12 +151,12 @@ def test_a_learner_in_their_cluster(tmp_path, version):
     ctl = [str(go_etcd(version) / "etcdctl")]
     answers = []
     with start_reference_cluster(tmp_path, 1, binaries=binaries[:1], flags=["--max-learners=2"]) as cluster:
-        cluster.wait_until(lambda: "storageVersion" in cluster.ctl("endpoint", "status", "-wjson", ctl=ctl))
+        wait_until(lambda: "storageVersion" in cluster.ctl("endpoint", "status", "-wjson", ctl=ctl))
         for binary in binaries:
             learner = cluster.add_member(learner=True, binary=binary, flags=["--max-learners=2"], ctl=ctl)
             player = Player(learner.endpoint)
             put = Step(b"", "KV/Put", pb.PutRequest(key=b"a"))
-            cluster.wait_until(lambda player=player, put=put: "learner" in player.play(put).text)
+            wait_until(lambda player=player, put=put: "learner" in player.play(put).text)
             watch = ask_stream(player, "Watch/Watch", pb.WatchCreateRequest(key=b"a"), b"")
             answers.append((player.play(put)[:2], watch, ask_gateway(learner, [GATEWAY[0], Request("/v3/watch")])))
             player.close()

@@ -30,7 +30,7 @@ from etcdkit.server.bootstrap.recover import Folders, Identity, force, recover
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import (
     RunningEtcd,
     clean_environment,
@@ -288,10 +288,11 @@ def test_ours_and_a_real_member_discover_each_other(cluster: Cluster, tmp_path: 
         values, size = asyncio.run(discovery.join(f"ours={free}"))
         assert (sorted(values), size) == ([f"ours={free}", f"real={real_url}"], 2)
         expected = plan_new_cluster({"ours": (free,), "real": (real_url,)}, "real", url)
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not (tmp_path / "data/member/wal").exists() or len(read_wal(tmp_path / "data").entries) < 2:
-            assert time.monotonic() < deadline, (tmp_path / "log").read_text()
-            time.sleep(0.01)
+        wait_until(
+            lambda: (tmp_path / "data/member/wal").exists() and len(read_wal(tmp_path / "data").entries) >= 2,
+            (tmp_path / "log").read_text,
+            pause_seconds=0.01,
+        )
         theirs = read_wal(tmp_path / "data")
     finally:
         real.kill()

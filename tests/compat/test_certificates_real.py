@@ -27,7 +27,7 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from tests.certificate_table import IS_CA, RECIPES, Recipe, issue, prepare, trust
 from tests.clients.machine import go_etcd
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port
 
 GO = "3.6.17"
@@ -79,11 +79,7 @@ class Member:
         return self.log.read_text().count(text)
 
     def wait(self, condition):
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not condition():
-            assert self.process.poll() is None or condition(), self.log.read_text()[-3000:]
-            assert time.monotonic() < deadline, self.log.read_text()[-3000:]
-            time.sleep(0.03)
+        wait_until(condition, lambda: self.log.read_text()[-3000:], needs=self.process)
 
     def check_go_client(self, name, is_accepted, command="endpoint status"):
         """Go's etcdctl tries again and again, so a refusal is seen in the member's log."""

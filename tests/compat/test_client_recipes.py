@@ -29,22 +29,9 @@ from etcdkit import (
 from etcdkit.client.rpc import method
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.testing import EtcdServer
-from tests.client_halves import (
-    HALVES,
-    beside,
-    block,
-    done,
-    enter,
-    in_loop,
-    in_thread,
-    leave,
-    listed,
-    until,
-    until_count,
-)
+from tests.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, listed, until_count
 from tests.clients.machine import go_etcd
-from tests.clients.waiting import wait_until
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, until, wait_until
 from tests.reference import reference_binary
 
 TTL = 600
@@ -808,9 +795,9 @@ def test_a_mirror_tells_that_on_change_holds_it_up(other, monkeypatch):
         other.put("c/a", "1")
         assert is_inside.wait(PATIENCE_SECONDS)
         other.put("c/a", "2"), other.put("elsewhere", "")
-        wait_until("it says so", lambda: "on_change is slow" in str(mirror.error))
+        wait_until(lambda: "on_change is slow" in str(mirror.error), "it says so")
         may_return.set()
-        wait_until("it is current", lambda: mirror.error is None)
+        wait_until(lambda: mirror.error is None, "it is current")
         assert mirror["a"].text == "2"
 
 

@@ -2,13 +2,12 @@
 
 import os
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.testing import EtcdServer
 from tests.clients.machine import go_etcd
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 
 
 def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():
@@ -25,10 +24,7 @@ def test_a_watch_and_a_renewal_go_on_after_a_clean_restart():
             renewal.renew(PATIENCE_SECONDS)
 
             os.kill(server.member.pid, signal.SIGTERM)
-            deadline = time.monotonic() + PATIENCE_SECONDS
-            while server.member.is_running:
-                assert time.monotonic() < deadline
-                time.sleep(0.01)  # The pause between two looks.
+            wait_until(lambda: not server.member.is_running, pause_seconds=0.01)
             server.start()
 
             assert renewal.renew(PATIENCE_SECONDS).TTL == 3600

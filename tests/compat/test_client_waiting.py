@@ -15,9 +15,8 @@ import pytest
 
 from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
 from etcdkit.testing import EtcdCluster, EtcdServer
-from tests.client_halves import HALVES, beside, block, done, enter, leave, until, until_count
-from tests.clients.waiting import wait_until
-from tests.patience import PATIENCE_SECONDS
+from tests.client_halves import HALVES, beside, block, done, enter, leave, until_count
+from tests.patience import PATIENCE_SECONDS, until, wait_until
 from tests.reference import reference_binary
 
 TTL = 600
@@ -138,7 +137,7 @@ def test_a_timeout_inside_an_old_member_is_a_timeout():
     ):
         for member in cluster.members[1:]:
             member.kill()
-        wait_until("the leader is lost", lambda: not client.maintenance.status().leader_id)
+        wait_until(lambda: not client.maintenance.status().leader_id, "the leader is lost")
         with pytest.raises(OutcomeUnknown, match="no answer in time"):
             client.put("a", "1")
 

@@ -10,9 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -21,7 +19,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.compat.test_timeouts_real import PUT
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port
 from tests.reference_cluster import ClusterMember, RunningCluster
 
@@ -126,13 +124,6 @@ def measure(member: ClusterMember, name: str) -> float:
         text = answer.read().decode()
     samples = re.findall(rf"(?m)^{name}(?:{{[^}}]*}})? (\S+)$", text)
     return sum(map(float, samples))
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 def count_losses(member: ClusterMember, peer_id: int) -> int:

@@ -17,7 +17,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.clients.machine import go_etcd
 from tests.compat.both import Client, Starter, run_on_both, run_restarting
 from tests.compat.mixed import move_leader, start_mixed_cluster
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, wait_until_healthy
 
 VALIDATE, ENABLE, CANCEL = pb.DowngradeRequest.VALIDATE, pb.DowngradeRequest.ENABLE, pb.DowngradeRequest.CANCEL
@@ -107,13 +107,13 @@ def test_in_one_cluster(tmp_path: Path, leads: str, through: str) -> None:
             return all(is_downgrading(member.peer_url)[1] == answer for member in cluster.members)
 
         with Client(members[through].endpoint) as client:
-            cluster.wait_until(lambda: ask(client, VALIDATE, "3.4") == (0, ""))
+            wait_until(lambda: ask(client, VALIDATE, "3.4") == (0, ""))
             decide(client, ENABLE, "3.4")
             assert do_all_say(b"true")
             for member in cluster.members:
                 with Client(member.endpoint) as other:
                     assert ask(other, ENABLE, "3.4")[1] == "etcdserver: cluster has a downgrade job in progress"
-            cluster.wait_until(lambda: "mismatching etcd version" in members[leads].log_path.read_text())
+            wait_until(lambda: "mismatching etcd version" in members[leads].log_path.read_text())
             decide(client, CANCEL)
         assert do_all_say(b"false")
         for member in cluster.members:

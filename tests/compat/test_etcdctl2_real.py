@@ -19,10 +19,9 @@ from urllib.request import urlopen
 import pytest
 
 from tests.clients.machine import UNPACKED, need
-from tests.clients.waiting import wait_until
 from tests.compat.test_etcdctl_real import Line, Outcome, lines, run
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd
 
 API_2: Final = {"ETCDCTL_API": "2"}
@@ -188,7 +187,7 @@ def start(tmp_path: Path, *flags: str, ports: tuple[int, int] | None = None) -> 
     server = start_reference_etcd(
         tmp_path, client_port=client_port, peer_port=peer_port, binary=UNPACKED / "etcd", flags=flags
     )
-    wait_until("the version is known", lambda: b"not_decided" not in urlopen(f"{server.client_url}/version").read())
+    wait_until(lambda: b"not_decided" not in urlopen(f"{server.client_url}/version").read(), "the version is known")
     return server
 
 

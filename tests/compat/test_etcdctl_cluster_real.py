@@ -16,6 +16,7 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.test_etcdctl_real import OURS, Line, Outcome, check_equal_in_vain, lines, real, run
+from tests.patience import wait_until
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 # Nobody listens on these ports: members that are never started. One after the other, for an id does not come back.
@@ -277,7 +278,7 @@ def test_what_member_add_prints_starts_the_new_member_and_promote_lets_it_vote(t
 
         assert printed[0] == printed[1] and printed[0].code == 0
         assert run(OURS, Line("get k"), joined.endpoint) == (0, b"k\nv\n", b"")
-        cluster.wait_until(lambda: len(set(cluster.ctl("endpoint", "hashkv").split()[1::2])) == 1)
+        wait_until(lambda: len(set(cluster.ctl("endpoint", "hashkv").split()[1::2])) == 1)
 
 
 def promote(command: Sequence[str], member_id: str, cluster: RunningCluster) -> Outcome:
@@ -290,7 +291,7 @@ def promote(command: Sequence[str], member_id: str, cluster: RunningCluster) -> 
 
 def wait_for_learner(cluster: RunningCluster) -> None:
     """Wait until the learner has a name, which it publishes when it has caught up."""
-    cluster.wait_until(lambda: not unstarted(cluster))
+    wait_until(lambda: not unstarted(cluster))
 
 
 @pytest.mark.parametrize("stopped", [0, 2])

@@ -20,9 +20,8 @@ import pytest
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.client.rpc.client import RpcClient
-from tests.clients.waiting import wait_until
 from tests.compat.test_etcdctl_real import OURS, Line, Outcome, real, run
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
 
@@ -84,8 +83,8 @@ def wait_queue(server: RunningEtcd, name: str, count: int) -> None:
     """Return when `count` processes hold or wait."""
     with RpcClient([server.endpoint]) as client:
         wait_until(
-            f"{count} in the queue",
             lambda: client.kv.get(f"{name}/".encode(), prefix=True, count_only=True).count == count,
+            f"{count} in the queue",
         )
 
 

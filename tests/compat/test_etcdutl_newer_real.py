@@ -17,8 +17,8 @@ from urllib.request import urlopen
 import pytest
 
 from tests.clients.machine import go_etcd
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference import clean_environment, reference_binary, start_reference_etcd
 
 
@@ -142,7 +142,7 @@ def test_a_downgrade_is_prepared_alike(tmp_path: Path) -> None:
             for line in DOWNGRADES:
                 found.append(run(program, f"--endpoints={server.endpoint} {line}", tmp_path))
                 if line == "downgrade enable 3.5":  # within seconds the cluster version falls, and answers change
-                    wait_until("the lower cluster version", lambda: cluster_version(server) == "3.5.0")
+                    wait_until(lambda: cluster_version(server) == "3.5.0", "the lower cluster version")
         return [(code, out, re.sub(r"(?m)^\{.*\n", "", error)) for code, out, error in found]
 
     assert answers(ours_binary("etcdctl"), "ours") == answers(newer("etcdctl"), "theirs")

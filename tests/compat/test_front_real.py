@@ -5,7 +5,6 @@ which 3.5.1 does not have yet.
 from __future__ import annotations
 
 import http.client
-import time
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +14,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, run_on_both
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 HEADERS: Final = (
@@ -125,10 +124,4 @@ def test_a_port_of_its_own(tmp_path: Path) -> None:
 
 
 def _wait_until_serving(client: Client) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            client.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
-            return
-        except EtcdError:
-            assert time.monotonic() < deadline, "it never serves"
+    wait_until(lambda: client.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse), ignoring=EtcdError)

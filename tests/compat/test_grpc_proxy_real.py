@@ -14,13 +14,12 @@ import pytest
 
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
-from tests.clients.waiting import wait_until
 from tests.compat.operations import Operation, generate
 from tests.compat.proxies import run_command, running_proxy
 from tests.compat.transcript import record
 from tests.compat.watching import Player
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.reference_cluster import ClusterMember, start_reference_cluster
 
@@ -193,7 +192,7 @@ def test_namespace_registration_and_metrics(tmp_path: Path) -> None:
         ctl(address, "put", "key", "value")
         ctl(member.endpoint, "put", "key", "other")
         wait_until(
-            "the proxy is registered", lambda: "app/proxies/" in ctl(member.endpoint, "get", "--prefix", "app/p")
+            lambda: "app/proxies/" in ctl(member.endpoint, "get", "--prefix", "app/p"), "the proxy is registered"
         )
 
         assert ctl(address, "get", "key") == "key\nvalue\n"

@@ -8,15 +8,14 @@ import os
 import re
 import signal
 import subprocess
-import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port, reference_binary
 
 WHOSE = ("ours", "real")
@@ -195,12 +194,6 @@ def test_a_file_of_settings(tmp_path: Path, whose: str, kind: str) -> None:
     assert READY in run.stdout.read_bytes() and READY in (tmp_path / "of-the-file.log").read_bytes()
     assert b'"name":"filed"' in run.stdout.read_bytes()
     assert (tmp_path / "of-the-file" / "member").is_dir() and not (tmp_path / f"{whose}.etcd").exists()
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
 
 
 def test_lines_for_the_eye(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from tests.compat.test_ops_real import ONLY_OURS, ONLY_OURS_PREFIXES, ONLY_REAL, ONLY_REAL_PREFIXES
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
 SUFFIXES: Final = ("_bucket", "_sum", "_count")
@@ -101,7 +101,7 @@ def observe(folder: Path, *, size: int, ours: bool) -> list[Shown]:
     binaries = [ours_binary("etcd")] * size if ours else ()
     with start_reference_cluster(folder, size, binaries=binaries, flags=("--metrics=extensive",)) as cluster:
         play(cluster)
-        cluster.wait_until(lambda: all(is_settled(scrape(member)) for member in cluster.members))
+        wait_until(lambda: all(is_settled(scrape(member)) for member in cluster.members))
         return [scrape(member) for member in cluster.members]
 
 

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import json
-import time
 import urllib.parse
 import urllib.request
 from collections.abc import Mapping
@@ -16,7 +15,6 @@ from typing import Any, Final
 from etcdkit.client.rpc.client import RpcClient
 from tests.compat.mixed import (
     OURS,
-    PAUSE_SECONDS,
     REAL,
     move_leader,
     put_many,
@@ -24,7 +22,7 @@ from tests.compat.mixed import (
     wait_agreed,
     wait_read,
 )
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import ClusterMember, RunningCluster
 
 SNAPSHOT_COUNT: Final = 100
@@ -147,10 +145,7 @@ def test_v2_keys_of_real_members_live_in_ours_too(tmp_path: Path) -> None:
         cluster.wait_until_healthy()
         move_leader(cluster, real)
         _write_v2(other)
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while any("brief" in node["key"] for node in _tree(real)["nodes"]):
-            assert time.monotonic() < deadline, "keys do not run out"
-            time.sleep(PAUSE_SECONDS)
+        wait_until(lambda: not any("brief" in node["key"] for node in _tree(real)["nodes"]), "keys that run out")
         before = _tree(real)
         assert len(before["nodes"]) == 5
         _ask_v2(ours, "GET", "a/b?quorum=true")  # it has applied what the others have

@@ -9,9 +9,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb.rpc_pb2 import DowngradeRequest
 from tests.clients.machine import go_etcd
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
@@ -41,7 +40,7 @@ def downgrade(cluster, running, target):
         with urllib.request.urlopen(f"{member.client_url}/version", timeout=PATIENCE_SECONDS) as response:
             return f'"storage":"{target}.0"' in response.read().decode()
 
-    cluster.wait_until(is_ready)
+    wait_until(is_ready)
 
 
 @pytest.mark.parametrize("version", ["3.6.17", "3.7.4"])
@@ -67,7 +66,7 @@ def test_a_directory_of_37_is_taken_over_after_two_downgrades(tmp_path):
         put_keys(member)
         downgrade(cluster, "3.7.4", "3.6")
         member.restart(binary=go_etcd("3.6.17") / "etcd", flags=["--downgrade-check-time=100ms"])
-        cluster.wait_until(lambda: "the cluster has been downgraded" in member.log_path.read_text())
+        wait_until(lambda: "the cluster has been downgraded" in member.log_path.read_text())
         downgrade(cluster, "3.6.17", "3.5")
         member.restart(binary=ours_binary("etcd"), flags=[])
 
@@ -93,7 +92,7 @@ def test_our_snapshot_does_not_keep_the_storage_version_of_a_restored_one(tmp_pa
     with start_reference_cluster(tmp_path, 1, binaries=[go_etcd("3.7.4") / "etcd"]) as cluster:
         member = cluster.members[0]
         put_keys(member)
-        cluster.wait_until(lambda: "updated storage version" in member.log_path.read_text())
+        wait_until(lambda: "updated storage version" in member.log_path.read_text())
         save_and_restore("theirs", ours_binary("etcdutl"))
         member.restart(binary=ours_binary("etcd"), flags=["--behave-as=3.5"])
         save_and_restore("ours", go_etcd("3.6.17") / "etcdutl")
@@ -118,7 +117,7 @@ def test_downgrades_are_answered_alike(tmp_path, version):
         with start_reference_etcd(tmp_path, name=name, binary=binary, flags=flags) as server:
             found = [ask(server, "CANCEL"), ask(server, "VALIDATE", "3.4"), ask(server, "VALIDATE", lower)]
             assert ask(server, "ENABLE", lower) in (version[:3], lower)
-            wait_until("the fall", lambda: "is ready to downgrade" in (tmp_path / f"{name}.log").read_text())
+            wait_until(lambda: "is ready to downgrade" in (tmp_path / f"{name}.log").read_text(), "the fall")
             return [*found, ask(server, "ENABLE", lower), ask(server, "VALIDATE", f"3.{int(version[2]) - 2}")]
 
     theirs = answers("theirs", go_etcd(version) / "etcd", [])

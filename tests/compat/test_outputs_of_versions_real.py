@@ -12,9 +12,8 @@ import pytest
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.clients.machine import go_etcd
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, free_port, start_reference_etcd
 
 LEASE = 0x2A
@@ -100,7 +99,7 @@ def pair(request, tmp_path_factory) -> Iterator[Pair]:
         pair = Pair(request.param, member.endpoint, folder)
         for line in ("role add root", "snapshot save saved.db"):
             assert pair.run(line, is_ours=False)[0] == 0
-        wait_until("the storage version", lambda: client.maintenance.status().storageVersion)
+        wait_until(lambda: client.maintenance.status().storageVersion, "the storage version")
         yield pair
 
 

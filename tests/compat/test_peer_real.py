@@ -24,9 +24,9 @@ from etcdkit.raft.constants import (
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.transport.peer import Timeouts
 from tests.exports import BytesDatabase
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, until
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
-from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run, until
+from tests.unit.transport.peer.members import Member, Recorder, ask, is_attached, request, run
 
 QUICK_ETCD: Final = ("--heartbeat-interval=50", "--election-timeout=500")
 # Our follower votes for nobody: where it is in the quorum, a leader that steps down would be the last one.

@@ -5,6 +5,7 @@ import shutil
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.server.upkeep.quota_warning import NEAR_TEXT
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import start_reference_cluster
 
 # 100 values of 4,200 bytes take about 0.85 MB here.
@@ -29,6 +30,6 @@ def test_after_etcds_directory_and_after_a_snapshot_of_the_leader(tmp_path):
         first.restart(flags=[TIGHT, "--snapshot-count=5", "--snapshot-catchup-entries=1"])
         assert first.log_path.read_text().count(NEAR_TEXT) == 1
 
-        cluster.wait_until(lambda: "compacted Raft logs" in first.log_path.read_text())
+        wait_until(lambda: "compacted Raft logs" in first.log_path.read_text())
         second = cluster.add_member(learner=True, binary=ours, flags=[TIGHT])
-        cluster.wait_until(lambda: NEAR_TEXT in second.log_path.read_text())
+        wait_until(lambda: NEAR_TEXT in second.log_path.read_text())

@@ -22,6 +22,7 @@ from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 from tests.unit.storage.stored import newest_snapshot
@@ -111,7 +112,7 @@ def test_three_real_members_start_from_what_ours_restored(tmp_path: Path) -> Non
         def hashes() -> set[str]:
             return {line.split(", ")[1] for line in running.ctl("endpoint", "hashkv").splitlines()}
 
-        running.wait_until(lambda: len(hashes()) == 1)  # who is behind hashes an older revision
+        wait_until(lambda: len(hashes()) == 1)  # who is behind hashes an older revision
         assert digest not in hashes()
         for member in running.members:
             assert running.ctl("get", "after", "--print-value-only") == "restore\n"

@@ -9,6 +9,7 @@ import pytest
 
 from tests.compat.test_backup_real import ctl
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 QUOTA_BYTES = 4_000_000
@@ -29,7 +30,7 @@ def fill(cluster: RunningCluster) -> None:
     with pytest.raises(RuntimeError, match="database space exceeded"):
         while True:
             cluster.ctl("put", "key", "v" * 100_000)
-    cluster.wait_until(lambda: "NOSPACE" in cluster.ctl("alarm", "list"))
+    wait_until(lambda: "NOSPACE" in cluster.ctl("alarm", "list"))
     revision = re.findall(r'"revision":(\d+)', cluster.ctl("get", "key", "--keys-only", "-w", "json"))[0]
     cluster.ctl("compaction", revision)
 
@@ -53,7 +54,7 @@ def test_members_follow_each_other_and_the_alarm_goes(cluster: RunningCluster) -
         assert again.returncode == 0, again.stderr
         return again.stdout.count("Skipped etcd member[") == 3
 
-    cluster.wait_until(has_no_gain)  # A member may have been defragmented before it had compacted.
+    wait_until(has_no_gain)  # A member may have been defragmented before it had compacted.
     cluster.ctl("put", "key", "value")
 
 
@@ -73,7 +74,7 @@ def test_nothing_is_done_while_a_member_is_down(cluster: RunningCluster) -> None
 def test_a_learner_is_skipped(cluster: RunningCluster, request: pytest.FixtureRequest) -> None:
     is_real = request.node.callspec.params["cluster"] == "real"
     learner = cluster.add_member(learner=True, binary=None if is_real else ours_binary("etcd"))
-    cluster.wait_until(lambda: learner.endpoint in cluster.ctl("member", "list"))
+    wait_until(lambda: learner.endpoint in cluster.ctl("member", "list"))
 
     done = ctl(cluster.members[0].endpoint, *ROLLING, "--disarm")
 

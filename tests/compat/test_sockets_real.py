@@ -9,14 +9,13 @@ from __future__ import annotations
 import http.client
 import socket
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.certificates import Authority
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment, reference_binary
 
 WHOSE = ("ours", "real")
@@ -54,14 +53,9 @@ class SocketEtcd:
 
     def wait_ready(self) -> None:
         assert self.process is not None
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while b"serving client traffic" not in self.log_path.read_bytes():
-            assert self.process.poll() is None, self.log_path.read_text()
-            assert time.monotonic() < deadline, self.log_path.read_text()
-            try:
-                self.process.wait(0.05)
-            except subprocess.TimeoutExpired:
-                continue
+        wait_until(
+            lambda: "serving client traffic" in self.log_path.read_text(), self.log_path.read_text, needs=self.process
+        )
 
     def stop(self) -> None:
         if self.process is not None:

@@ -13,6 +13,7 @@ from tests.compat.test_v2_keys_real import Pair, find_etcd34
 from tests.compat.v2_auth_calls import BAD_HEADERS, ROOT, SETUP, USERS, kv, matrix, put, restrict_guests, turn_off
 from tests.compat.v2_http import Call, V2Client
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import RunningCluster
 
@@ -56,7 +57,7 @@ def wait_same_users(cluster: RunningCluster) -> None:
     clients = [V2Client(member.endpoint) for member in cluster.members]
     call = Call(method="GET", target="/v2/auth/users", headers=ROOT)
     shown = '{"user":"writer","roles":[{"role":"a","permissions":{"kv":{"read":["/a"],"write":null}}}]}'
-    cluster.wait_until(lambda: all(shown in str(client.ask(call).body) for client in clients))
+    wait_until(lambda: all(shown in str(client.ask(call).body) for client in clients))
     assert clients[0].ask(call) == clients[1].ask(call)
     for client in clients:
         assert client.ask(Call(method="GET", target="/v2/auth/users")).status == 401

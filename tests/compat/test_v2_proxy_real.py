@@ -13,10 +13,9 @@ from typing import Final, NamedTuple
 import pytest
 
 from tests.clients.machine import UNPACKED, need
-from tests.clients.waiting import wait_until
 from tests.compat.proxies import running_proxy
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
@@ -144,6 +143,6 @@ def test_a_member_behind_it_dies(program: Path, tmp_path: Path) -> None:
         dying.kill()
 
         assert [ask(port, "GET /v2/keys/a").status for _ in range(4)] == [200] * 4
-        wait_until("writes go on", lambda: ask(port, "PUT /v2/keys/a value=2").status == 200)
+        wait_until(lambda: ask(port, "PUT /v2/keys/a value=2").status == 200, "writes go on")
         for member in cluster.members:  # An orderly stop would wait for the dead one.
             member.kill()

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import wait_until
 from tests.reference import clean_environment
 
 # etcdctl with shorter times. Usually it pings every 10 s at most, and renews a lease of 10 minutes every 200 s.
@@ -50,11 +49,7 @@ class Follower:
 
     def wait_lines(self, count: int) -> list[str]:
         """Return what it has printed, once this has so many lines."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while len(self.lines) < count:
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                raise AssertionError(f"{count} lines did not come: {self.lines}")
-            time.sleep(0.01)  # The pause between two looks.
+        wait_until(lambda: len(self.lines) >= count, lambda: f"{count} lines, not {self.lines}", needs=self.process)
         return self.lines
 
     def __enter__(self) -> Follower:

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import threading
-import time
 
 from etcdkit import Client
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import wait_until
 
 
 class FollowerThread(threading.Thread):
@@ -26,7 +25,5 @@ class FollowerThread(threading.Thread):
 
     def wait_seen(self, values: list[str]) -> None:
         """Return when exactly these values were seen."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while len(self.seen) < len(values) and time.monotonic() < deadline:
-            time.sleep(0.01)
+        wait_until(lambda: len(self.seen) >= len(values), lambda: f"{values}, not {self.seen}")
         assert self.seen == values

@@ -23,7 +23,7 @@ from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.e2e.archives.archiver import Archiver
 from tests.e2e.archives.model import now_ms
 from tests.e2e.archives.run import read_database
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.admin.backup.test_metrics import values_of
 
 # Folders that the release wrote with `snapshot save --incremental`:
@@ -80,13 +80,6 @@ def restore(folder, *words):
     assert [path.name for path in data_dir.iterdir()] == ["member"]
     keys, _ = read_database(data_dir / "member/snap/db")
     return {name.decode(): key.value.decode() for name, key in keys.items()}
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def metrics(folder):

@@ -6,8 +6,8 @@ import shutil
 import signal
 import ssl
 import threading
-import time
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 
@@ -19,23 +19,13 @@ from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.e2e.slow_disk import slow_disk
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port, start_reference_etcd
 
 PASSWORD = "not in any log"
 AUTO_JOIN = "--auto-join"
 
-
-def wait_until(is_true, seconds=0.2):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            if found := is_true():
-                return found
-        except EtcdError:
-            pass
-        assert time.monotonic() < deadline
-        time.sleep(seconds)
+retry = partial(wait_until, ignoring=EtcdError, pause_seconds=0.2)
 
 
 class Machine:
@@ -71,7 +61,7 @@ class Machine:
 
     def wait_for_log(self, text):
         """Wait until the process that runs now has logged `text`."""
-        wait_until(lambda: text in self.log[self.log_offset :] or self.running.process.poll() is not None)
+        retry(lambda: text in self.log[self.log_offset :] or self.running.process.poll() is not None)
         assert text in self.log[self.log_offset :], self.log[-3000:]
 
 
@@ -108,7 +98,7 @@ class Site:
             voters = {each.name: each.ID for each in members if each.clientURLs and not each.isLearner}
             return len(members) == len(voters) == count and without not in voters.values() and voters
 
-        return wait_until(find)
+        return retry(find)
 
     def replace_disk(self, machine):
         old = self.wait_for_voters(3)[machine.name]
@@ -139,7 +129,7 @@ class Site:
                     client.maintenance.move_leader(member_id)
             return False
 
-        wait_until(has_handed_over)
+        retry(has_handed_over)
 
     @contextmanager
     def under_writes(self, count):
@@ -159,16 +149,16 @@ class Site:
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            wait_until(lambda: len(acknowledged) >= 5)
+            retry(lambda: len(acknowledged) >= 5)
             yield
             before = len(acknowledged)
-            wait_until(lambda: len(acknowledged) > before)
+            retry(lambda: len(acknowledged) > before)
         finally:
             done.set()
             writer.join()
         for machine in self.machines[:count]:
             with self.client(machine) as client:
-                stored = {kv.key: kv.mod_revision for kv in wait_until(lambda: client.kv.get(b"k", prefix=True)).kvs}
+                stored = {kv.key: kv.mod_revision for kv in retry(lambda: client.kv.get(b"k", prefix=True)).kvs}
             assert acknowledged.items() <= stored.items(), machine.name
 
 
@@ -191,7 +181,7 @@ def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_pat
         site.found()
         first, second, third = site.machines[:3]
         with site.client(third) as client:
-            wait_until(lambda: client.kv.put(b"kept", b"yes"))
+            retry(lambda: client.kv.put(b"kept", b"yes"))
         third.running.stop()
         for machine in (first, second):
             machine.wipe()
@@ -209,7 +199,7 @@ def test_two_wiped_members_wait_for_the_third_and_join_once_it_is_forced(tmp_pat
         site.wait_for_voters(3)
 
         with site.client(first) as client:
-            assert wait_until(lambda: client.kv.get(b"kept")).kvs[0].value == b"yes"
+            assert retry(lambda: client.kv.get(b"kept")).kvs[0].value == b"yes"
 
 
 def test_the_only_listed_member_founds_nothing_while_another_calls_it(tmp_path):
@@ -234,7 +224,7 @@ def test_a_second_cluster_stops_for_good_and_its_member_returns_as_the_error_say
         site.found()
         first.wait_for_log(f'"unlisted":"m2={others[0].peer_url},m3={others[1].peer_url}"')
         with site.client() as client:
-            wait_until(lambda: client.kv.put(b"k", b"first"))
+            retry(lambda: client.kv.put(b"k", b"first"))
         for machine in others:
             machine.wait_for_log("is a voter")
         for machine in others:
@@ -257,7 +247,7 @@ def test_a_second_cluster_stops_for_good_and_its_member_returns_as_the_error_say
         first.start()
         first.wait_for_log("is a voter")
         with site.client(first) as client:
-            assert wait_until(lambda: client.kv.get(b"k")).kvs[0].value == b"first"
+            assert retry(lambda: client.kv.get(b"k")).kvs[0].value == b"first"
         assert "lacks members" not in first.log[first.log_offset :]
 
 
@@ -311,7 +301,7 @@ def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
             ours.wait_for_log("authentication failed")
             password_file.write_bytes(b"\xef\xbb\xbf" + PASSWORD.encode() + b"\r\n")
             # It crashes as a learner, most often before its log has an entry.
-            wait_until((ours.data_dir / "member/wal").exists, seconds=0.005)
+            retry((ours.data_dir / "member/wal").exists, pause_seconds=0.005)
             ours.running.kill()
             ours.start()
             ids = site.wait_for_voters(3, without=ids["m1"])
@@ -349,20 +339,20 @@ def enable_auth(site):
     with site.client() as client:
         add = rpc_pb2.AuthUserAddRequest(name=b"root", password=PASSWORD.encode())
         # An election may fail a request, whether or not it took effect.
-        wait_until(
+        retry(
             lambda: (
                 client.call(method.USER_LIST, rpc_pb2.AuthUserListRequest()).users or client.call(method.USER_ADD, add)
             )
         )
         grant = rpc_pb2.AuthUserGrantRoleRequest(user=b"root", role=b"root")
-        wait_until(lambda: client.call(method.USER_GRANT_ROLE, grant))
+        retry(lambda: client.call(method.USER_GRANT_ROLE, grant))
     site.client_options |= {"user": b"root", "password": PASSWORD.encode()}
 
     def enable():
         with site.client() as client:
             return client.call(method.AUTH_ENABLE, rpc_pb2.AuthEnableRequest())
 
-    wait_until(enable)
+    retry(enable)
 
 
 @pytest.mark.needs("cc")

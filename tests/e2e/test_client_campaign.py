@@ -40,9 +40,8 @@ from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.testing.member import describe
 from tests.client_halves import block, done
 from tests.clients.machine import go_etcd
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
 
 IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
@@ -120,7 +119,7 @@ class Clients:
 
     def wait_progress(self):
         before = dict(self.done)
-        wait_until(f"all go on after {before}", lambda: self.faults or all(self.done[k] > before[k] for k in before))
+        wait_until(lambda: self.faults or all(self.done[k] > before[k] for k in before), f"all go on after {before}")
 
     def _add(self, counter, name):
         with self._guard:
@@ -246,7 +245,7 @@ class Follower(threading.Thread):
                 self.is_restored = True
 
     def wait_revision(self, revision):
-        wait_until("the watch has seen the last write", lambda: self.seen and self.seen[-1][0] >= revision)
+        wait_until(lambda: self.seen and self.seen[-1][0] >= revision, "the watch has seen the last write")
 
 
 class Waiters:
@@ -311,7 +310,7 @@ class Waiters:
             chief = client.election("chief").campaign(text, ttl=600)
             surely(chief.acquire)
             if is_last:
-                wait_until("all waiters end", lambda: not any(thread.is_alive() for thread in self._threads))
+                wait_until(lambda: not any(thread.is_alive() for thread in self._threads), "all waiters end")
             else:
                 while late := [name for name, texts in list(self._seen.items()) if text not in texts]:
                     assert time.monotonic() < began_at + GO_ON_SECONDS, f"round {text}: {late} do not go on"
@@ -431,8 +430,8 @@ def test_promises_hold_while_members_fail(setting, tmp_path):
 
         restore(cluster, program, tmp_path / "db")
         waiters.check()
-        wait_until("the watches have raised", lambda: all(follower.is_restored for follower in followers))
-        wait_until("the mirror is empty again", lambda: not mirror.snapshot() and mirror.error is None)
+        wait_until(lambda: all(follower.is_restored for follower in followers), "the watches have raised")
+        wait_until(lambda: not mirror.snapshot() and mirror.error is None, "the mirror is empty again")
         waiters.check(is_last=True)
         print("at the start, after each fault and after the restore, waiters went on after", waiters.seconds, "s")
 
@@ -469,16 +468,16 @@ def test_the_cost_of_a_job_does_not_grow_with_the_workers(program, workers):
         threads = [threading.Thread(target=asyncio.run, args=(work(client),), daemon=True) for client in clients]
         for thread in threads:
             thread.start()
-        wait_until("all are idle", lambda: metric("etcd_debugging_mvcc_watcher_total") == workers)
+        wait_until(lambda: metric("etcd_debugging_mvcc_watcher_total") == workers, "all are idle")
         idle = cost()
         assert [idle[0] - before[0], idle[1] - before[1]] == [workers, workers], "one login each, and nothing else"
         for number in range(jobs):
             judge.queue("jobs").put(str(number))
-            wait_until("the job is done", lambda: not judge.count("jobs/") and not judge.rpc.lease.leases().leases)
+            wait_until(lambda: not judge.count("jobs/") and not judge.rpc.lease.leases().leases, "the job is done")
         logins, entries = (after - earlier for after, earlier in zip(cost(), idle, strict=True))
         for _ in threads:
             judge.queue("jobs").put("end")
-        wait_until("the workers end", lambda: not any(thread.is_alive() for thread in threads))
+        wait_until(lambda: not any(thread.is_alive() for thread in threads), "the workers end")
     print(f"{workers} workers: {logins:.0f} logins, {entries / jobs:.1f} log entries for each job")
     assert taken == [*map(str, range(jobs)), *["end"] * workers]
     assert logins == 0 and entries / jobs <= ENTRIES_PER_JOB_MAX

@@ -11,7 +11,7 @@ from typing import Any, Final
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port, start_reference_etcd
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
@@ -53,7 +53,7 @@ def test_a_learner_reads_for_itself_and_writes_once_it_votes(tmp_path: Path) -> 
         put = pb.PutRequest(key=b"b").SerializeToString()
         local = pb.RangeRequest(key=b"a", serializable=True)
         with Client(learner.endpoint) as client:
-            cluster.wait_until(
+            wait_until(
                 lambda: (
                     client.status("KV/Range", local.SerializeToString())[0] == 0
                     and client.call("KV/Range", local, pb.RangeResponse).count == 1
@@ -66,7 +66,7 @@ def test_a_learner_reads_for_itself_and_writes_once_it_votes(tmp_path: Path) -> 
                 line.split(", ")[0] for line in cluster.ctl("member", "list").splitlines() if line.endswith("true")
             )
             cluster.ctl_when_settled("member", "promote", learner_id)
-            cluster.wait_until(lambda: client.status("KV/Put", put)[0] == 0)
+            wait_until(lambda: client.status("KV/Put", put)[0] == 0)
 
 
 def test_a_start_without_a_quorum_ends_when_it_is_asked_to(tmp_path: Path) -> None:

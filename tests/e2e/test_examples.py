@@ -23,10 +23,9 @@ import pytest
 
 from etcdkit import Client
 from tests.clients.machine import need
-from tests.clients.waiting import wait_until
 from tests.compat.test_v2_keys_real import find_etcd34
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import REPOSITORY, RunningEtcd, clean_environment, free_port, start_reference_etcd
 
 pytestmark = pytest.mark.needs("curl")
@@ -53,7 +52,7 @@ class Program:
         return self._printed.read_text().splitlines()
 
     def wait_line(self, line: str) -> None:
-        wait_until(f"{line!r} in {self._printed}", lambda: line in self.lines())
+        wait_until(lambda: line in self.lines(), f"{line!r} in {self._printed}")
 
     def end(self, number: signal.Signals) -> None:
         """Send a signal to all its processes, as a terminal does."""
@@ -189,7 +188,7 @@ def test_requests_go_to_the_nodes_that_live(examples: Examples, nodes: list[str]
     assert [line for line in printed if line.isdigit()] == [port_of(node) for node in (first, second, first, second)]
 
     services[0].end(signal.SIGINT)
-    wait_until("it leaves", lambda: examples.read("services/web0") == "")
+    wait_until(lambda: examples.read("services/web0") == "", "it leaves")
     assert port_of(first) not in examples.run("balance", "/", "/", "/")
 
 
@@ -211,7 +210,7 @@ def test_each_listener_hears_each_message_once(examples: Examples) -> None:
         examples.run("notify", "send", "hello?")
         return all("hello?" in listener.lines() for listener in listeners)
 
-    wait_until("they listen", do_all_listen)
+    wait_until(do_all_listen, "they listen")
     messages = [f"message {number}" for number in range(5)]
     for message in messages:
         examples.run("notify", "send", message)
@@ -266,7 +265,7 @@ def test_no_more_commands_run_than_there_are_slots(examples: Examples) -> None:
         holder.wait_line("runs")
     third = examples.start("slots", "two", "2", "echo", "runs")
     with Client(examples.member.client_url) as client:
-        wait_until("it waits", lambda: client.count("slots/two/") == 3)
+        wait_until(lambda: client.count("slots/two/") == 3, "it waits")
     assert third.lines() == []
     holders[0].end(signal.SIGINT)
     third.wait_line("runs")
@@ -303,7 +302,7 @@ def test_one_candidate_leads_at_a_time(examples: Examples) -> None:
 
     led: set[str] = set()
     while len(led) < len(candidates):
-        wait_until("the next one leads", lambda: leaders() > led)
+        wait_until(lambda: leaders() > led, "the next one leads")
         (leader,) = leaders() - led
         assert examples.read("leader") == leader
         candidates[leader].end(signal.SIGINT)
@@ -332,5 +331,5 @@ def test_what_the_dead_had_goes_to_others(examples: Examples) -> None:
     next_leader.wait_line("emil leads")
     jobs.wait_line("mortal: died at 70%")
     assert "finished: died at done" not in jobs.lines()
-    wait_until("its key expires", lambda: examples.read("services/mortal") == "")
+    wait_until(lambda: examples.read("services/mortal") == "", "its key expires")
     next_leader.end(signal.SIGINT)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -15,7 +14,7 @@ from etcdkit.client.rpc import RpcClient
 from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import ClusterMember, start_reference_cluster
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
@@ -89,7 +88,4 @@ def paused(member: ClusterMember) -> Iterator[None]:
 
 
 def wait_new_leader(client: RpcClient, old: int) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while client.maintenance.status().leader in (0, old):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)  # The pause between two looks.
+    wait_until(lambda: client.maintenance.status().leader not in (0, old))

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import http.client
-import time
 from pathlib import Path
 from typing import Final
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 
@@ -58,14 +57,7 @@ def test_one_that_is_well_and_then_corrupt(tmp_path: Path) -> None:
 
 def wait_ok(endpoint: str, path: str) -> None:
     """Return when a member that may only be starting says that all is well."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            if get(endpoint, path)[0] == 200:
-                return
-        except OSError:
-            pass
-        assert time.monotonic() < deadline, f"{path} never says ok"
+    wait_until(lambda: get(endpoint, path)[0] == 200, path, ignoring=OSError)
 
 
 def test_one_without_a_majority_lives_and_is_not_ready(tmp_path: Path) -> None:

@@ -5,10 +5,7 @@ When exactly the quota is reached differs, since LMDB and bbolt files grow diffe
 
 from __future__ import annotations
 
-import contextlib
 import http.client
-import subprocess
-import time
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,7 +13,7 @@ from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.pb import rpc_pb2 as pb
 from tests.compat.both import Client, Starter, run_restarting
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, start_reference_etcd
 
 QUOTA_BYTES: Final = 4 * 1024 * 1024
@@ -61,14 +58,7 @@ def health(server: RunningEtcd) -> tuple[int, bytes]:
 
 def wait_for_an_answer(server: RunningEtcd) -> None:
     """A member with an alarm serves, though it never calls itself healthy."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError):
-            if health(server)[0] == 503:
-                return
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            server.process.wait(0.02)  # the pause between two looks; ends at once with the process
-    raise AssertionError("the member does not answer")
+    wait_until(lambda: health(server)[0] == 503, ignoring=OSError, needs=server.process)
 
 
 def alarms(client: Client) -> list[Any]:

@@ -9,8 +9,8 @@ from contextlib import ExitStack
 import pytest
 
 from tests.certificates import Authority
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference import free_port, start_reference_etcd
 from tests.resuming_client import HTTP1, HTTP2, ResumingClient
 
@@ -65,7 +65,7 @@ def cluster(tmp_path_factory):
             f"--listen-client-urls={url['v2 proxy']}",
             f"--initial-cluster=plain={plain.peer_url}",
         )
-        wait_until("all ports are open", lambda: all(map(is_open, ports.values())))
+        wait_until(lambda: all(map(is_open, ports.values())), "all ports are open")
         yield authority, crl, ports
 
 

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import signal
-import subprocess
-import time
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +15,7 @@ from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.compat.both import Client, Starter, path_of, run_restarting
 from tests.e2e.writers import Ledger, Writers
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, free_port, start_reference_etcd
 
 
@@ -93,12 +90,13 @@ def test_under_load_nothing_acknowledged_is_lost(tmp_path: Path, signals: int) -
 
 def wait_logged(folder: Path, server: RunningEtcd, message: str, skip: int) -> None:
     """Wait until `message` is in the log behind its first `skip` lines."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
     log = folder / "default.log"
-    while f'"msg":"{message}"' not in "\n".join(log.read_text().splitlines()[skip:]):
-        assert time.monotonic() < deadline and server.process.poll() is None, f"{message!r} was not logged"
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            server.process.wait(0.002)  # the pause between two looks
+    wait_until(
+        lambda: f'"msg":"{message}"' in "\n".join(log.read_text().splitlines()[skip:]),
+        message,
+        needs=server.process,
+        pause_seconds=0.002,
+    )
 
 
 STAGES: Final = [

@@ -9,7 +9,6 @@ import json
 import os
 import re
 import threading
-import time
 import urllib.request
 from contextlib import contextmanager
 
@@ -20,7 +19,7 @@ from etcdkit.server.bootstrap.from_snapshot import check_digest
 from etcdkit.storage.bolt.import_bolt import read_consistent_index
 from tests.e2e.writers import Ledger
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
@@ -37,13 +36,6 @@ SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 def disk(tmp_path):
     with small_disk(tmp_path / "disk", DISK_BYTES) as mounted:
         yield mounted
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def wait_tidy(disk):
@@ -155,13 +147,8 @@ def count_lines(member, text):
 def wait_caught_up(learner, revision, *, snapshots):
     wait_until(lambda: count_lines(learner, '"applied snapshot"') >= snapshots)
 
-    def has_revision():
-        try:
-            return metric(learner, "etcd_debugging_mvcc_current_revision") >= revision
-        except OSError:  # its port is not open yet
-            return False
-
-    wait_until(has_revision)
+    # OSError: its port is not open yet.
+    wait_until(lambda: metric(learner, "etcd_debugging_mvcc_current_revision") >= revision, ignoring=OSError)
 
 
 def test_a_snapshot_for_a_follower_needs_no_room(tmp_path, disk):

@@ -7,7 +7,7 @@ import pytest
 from etcdkit.base.errors import NoSpace
 from etcdkit.client.rpc.client import RpcClient
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 
 PAGE = resource.getpagesize()
@@ -23,7 +23,7 @@ def test_small_puts_are_taken_after_compaction_defragmentation_and_disarming(tmp
         with pytest.raises(NoSpace):
             for _ in range(13):
                 client.kv.put(b"large", bytes(PAGE))
-        cluster.wait_until(lambda: bool(client.maintenance.alarms().alarms))
+        wait_until(lambda: bool(client.maintenance.alarms().alarms))
 
         client.kv.compact(client.kv.get(b"small").header.revision, physical=True)
         client.maintenance.defragment()

@@ -2,6 +2,7 @@
 
 from tests.compat.v2_http import ask_once
 from tests.ours import ours_binary
+from tests.patience import wait_until
 from tests.reference_cluster import start_reference_cluster
 
 WARNING = "v3 authentication does not protect the v2 API"
@@ -32,4 +33,4 @@ def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
 
         member.restart(flags=[])
         assert ask_once(member, "PUT", "/v2/keys/b?value=1")[0] == 201
-        cluster.wait_until(lambda: WARNING in member.log_path.read_text())
+        wait_until(lambda: WARNING in member.log_path.read_text())

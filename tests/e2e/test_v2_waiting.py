@@ -11,10 +11,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from tests.clients.waiting import wait_until
 from tests.e2e.test_range_stream import resident_bytes
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import RunningEtcd, start_reference_etcd
 
 WAITING: Final = 10_000
@@ -54,12 +53,12 @@ def test_ten_thousand_clients_wait(tmp_path: Path) -> None:
         for _ in range(count):
             clients.append(socket.create_connection((host, int(port)), PATIENCE_SECONDS))
             clients[-1].sendall(REQUEST)
-        wait_until("all wait", lambda: waiting() == count)
+        wait_until(lambda: waiting() == count, "all wait")
         assert (resident_bytes(server.pid) - before) / 1024 / count < KIB_EACH_MAX
 
         for client in clients[::2]:
             client.close()
-        wait_until("half of them are forgotten", lambda: waiting() == count - len(clients[::2]))
+        wait_until(lambda: waiting() == count - len(clients[::2]), "half of them are forgotten")
 
         ask(server, "PUT", "/v2/keys/a", "value=news")
         for client in clients[1::2]:

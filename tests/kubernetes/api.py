@@ -8,27 +8,18 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from urllib.parse import urlencode
 
 import yaml
 
 from tests.kubernetes.kubeadm import NODES
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 
 LOST_CONNECTION = (OSError, http.client.HTTPException)
 
-
-def wait_for(what, condition, pause=0.5):
-    """Return the first true result of `condition`. Lost connections and failed commands count as false."""
-    deadline, found = time.monotonic() + PATIENCE_SECONDS, None
-    while time.monotonic() < deadline:
-        try:
-            if found := condition():
-                return found
-        except LOST_CONNECTION as error:
-            found = error
-        time.sleep(pause)
-    raise AssertionError(f"waited in vain for {what}: {found}")
+# Lost connections and failed commands count as false.
+wait_for = partial(wait_until, ignoring=LOST_CONNECTION, pause_seconds=0.5)
 
 
 class Api:
@@ -75,7 +66,7 @@ class Api:
                 raise ConnectionError(text)
             return status, text
 
-        status, text = wait_for(f"{method} {path}", attempt)
+        status, text = wait_for(attempt, f"{method} {path}")
         if status == 409 and failures and method == "POST":  # an attempt without an answer has created it
             return self.ask("GET", f"{path}/{body['metadata']['name']}")
         assert status < 300, f"{method} {path}: {text}"
@@ -111,7 +102,7 @@ class Journal:
     def check(self):
         """Wait until more objects have been written and seen."""
         wanted = len(self.written) + 5
-        wait_for("the journal", lambda: self._writer.done() or self._watcher.done() or len(self._seen) >= wanted)
+        wait_for(lambda: self._writer.done() or self._watcher.done() or len(self._seen) >= wanted, "the journal")
         for thread in (self._writer, self._watcher):
             if thread.done():
                 thread.result()
@@ -120,7 +111,7 @@ class Journal:
         self.check()
         self._is_ending.set()
         self._writer.result()
-        wait_for("the last events", lambda: len(self._seen) >= len(self.written))
+        wait_for(lambda: len(self._seen) >= len(self.written), "the last events")
         assert self._seen == [each["metadata"]["uid"] for each in self.written], "the watch differs from the writes"
 
     def _write(self):

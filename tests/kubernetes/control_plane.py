@@ -73,7 +73,7 @@ class ControlPlane:
         return sum_metric(self._get(node, "/metrics"), name)
 
     def find_leader(self):
-        return wait_for("a leader", lambda: [node for node in NODES if self.metric(node, "etcd_server_is_leader")])[0]
+        return wait_for(lambda: [node for node in NODES if self.metric(node, "etcd_server_is_leader")], "a leader")[0]
 
     def etcdctl(self, *words, nodes=NODES):
         pki = self.kubeadm.first / "pki/etcd"
@@ -100,7 +100,7 @@ class ControlPlane:
             assert self._processes[name].poll() is None, f"{name} has ended: see {name}.log"
             return probe()
 
-        wait_for(name, is_ready)
+        wait_for(is_ready, name)
 
     def _get(self, node, path):
         with build_opener(ProxyHandler({})).open(node.metrics_url + path, timeout=30) as response:

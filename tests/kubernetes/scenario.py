@@ -93,13 +93,13 @@ class Scenario:
         )
 
     def _wait_for_controllers(self, what, condition):
-        wait_for(what, lambda: self._plane.keep_controllers_running() or condition(), pause=1)
+        wait_for(lambda: self._plane.keep_controllers_running() or condition(), what, pause_seconds=1)
 
     def _start(self):
         self._plane.start_members(*NODES)
         self._plane.wait_for_members()
         self._plane.start_api_server()
-        wait_for("the default namespace", lambda: self._api.send("GET", "/api/v1/namespaces/default")[0] == 200)
+        wait_for(lambda: self._api.send("GET", "/api/v1/namespaces/default")[0] == 200, "the default namespace")
         self._journal = Journal(self._api)
 
     def _fill(self):
@@ -170,7 +170,7 @@ class Scenario:
                 plane.etcdctl("member", *words, *([f"{member['ID']:x}"] if member else []), nodes=others)
                 return False
 
-            wait_for(f"member {words[0]}", attempt)
+            wait_for(attempt, f"member {words[0]}")
 
         plane.stop(node.name)
         shutil.rmtree(plane.folder / node.name / "data")
@@ -186,8 +186,12 @@ class Scenario:
         self._objects = [each for each in self._objects if each["metadata"]["namespace"] != "space0"]
         revision = int(api.ask("DELETE", path)["metadata"]["resourceVersion"])
         self._wait_for_controllers("the end of a namespace", lambda: api.send("GET", path)[0] == 404)
-        wait_for("expired events", lambda: not api.list(EVENTS_PATH, labelSelector="test"), pause=1)
-        wait_for("a compaction", lambda: plane.metric(NODES[0], "etcd_debugging_mvcc_compact_revision") > revision, 1)
+        wait_for(lambda: not api.list(EVENTS_PATH, labelSelector="test"), "expired events", pause_seconds=1)
+        wait_for(
+            lambda: plane.metric(NODES[0], "etcd_debugging_mvcc_compact_revision") > revision,
+            "a compaction",
+            pause_seconds=1,
+        )
 
     def _defragment(self):
         for node in NODES:
@@ -201,7 +205,7 @@ class Scenario:
             found = {(each["HashKV"].get("compact_revision"), each["HashKV"]["hash"]) for each in answers}
             return len(dict(found)) == 1 and found  # else a compaction came in between
 
-        assert len(wait_for("hashes of one revision", read_hashes)) == 1, "the members' hashes differ"
+        assert len(wait_for(read_hashes, "hashes of one revision")) == 1, "the members' hashes differ"
         assert not self._plane.etcdctl("alarm", "list").strip()
 
     def _restore(self):

@@ -14,8 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.waiting import wait_until
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
 
 # In this order: the command, a text that it prints, and whether it then goes on running.
@@ -75,7 +74,7 @@ def test_the_examples(release, etcd_server, etcd):
                 process = subprocess.Popen(program, env=clean_environment(variables), stdout=output, stderr=output)
                 stack.callback(process.wait)
                 stack.callback(process.kill)
-                wait_until(command, lambda: text in printed.read_text() or process.poll() is not None)  # noqa: B023
+                wait_until(lambda: text in printed.read_text() or process.poll() is not None, command)  # noqa: B023
                 assert text in printed.read_text()
 
 

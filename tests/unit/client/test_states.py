@@ -12,8 +12,8 @@ import warnings
 import pytest
 
 from etcdkit import AsyncClient, put
-from tests.client_halves import HALVES, beside, block, done, enter, in_thread, leave, until
-from tests.patience import PATIENCE_SECONDS
+from tests.client_halves import HALVES, beside, block, done, enter, in_thread, leave
+from tests.patience import PATIENCE_SECONDS, until
 
 TTL = 600
 WORKS = "works"

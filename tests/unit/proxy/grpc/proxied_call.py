@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdkit.transport.http2._nghttp2 import UnaryMethod
+from tests.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
-from tests.unit.proxy.grpc.scripted_member import until
 
 
 class ProxiedCall(FakeCall):

@@ -124,12 +124,6 @@ async def open_members(*addresses: str) -> AsyncIterator[tuple[MemberChannels, T
     assert not failures
 
 
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not condition():
-            await asyncio.sleep(0.001)  # The pause between two looks.
-
-
 class UnaryCall(FakeCall):
     """A client's call with one answer."""
 

@@ -18,8 +18,9 @@ from etcdkit.proxy.grpc.kv import KvProxy
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.http2._nghttp2 import UnaryMethod
+from tests.patience import until
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
-from tests.unit.proxy.grpc.scripted_member import ScriptedMember, open_members, scripted_member, until
+from tests.unit.proxy.grpc.scripted_member import ScriptedMember, open_members, scripted_member
 
 Ask = Callable[[bytes, Message], Coroutine[None, None, bytes]]
 READ = build.range_request(b"a", serializable=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import random
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Coroutine, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, PeerServer, SnapshotRefused, Timeouts
 from tests.log_output import logger_to
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, until
 from tests.reference import free_port
 
 CLUSTER: Final = 0xC1
@@ -42,13 +42,6 @@ def run(work: Coroutine[Any, Any, None]) -> None:
         assert not failures
 
     uvloop.run(watched())
-
-
-async def until(condition: Callable[[], object]) -> None:
-    """Wait until the condition holds, which something on the loop or beside it makes true."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not condition():
-            await asyncio.sleep(0.005)
 
 
 _running: list[Member] = []

@@ -24,7 +24,8 @@ from etcdkit.raft.constants import (
 from etcdkit.transport.peer.network import REMOTES_MAX, leave_out_covered
 from etcdkit.transport.peer.urls import BadUrl
 from tests.exports import BytesDatabase
-from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run, until
+from tests.patience import until
+from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run
 
 ANY_BYTES = bytes(range(256)) * 4
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT
-from tests.unit.transport.peer.members import Both, Member, run, until
+from tests.patience import until
+from tests.unit.transport.peer.members import Both, Member, run
 
 
 def test_streams_are_used_and_nothing_is_posted(tmp_path: Path) -> None:

@@ -11,7 +11,8 @@ import pytest
 
 from etcdkit.transport.peer.client import PeerFailure
 from etcdkit.transport.peer.probe import format_answer, parse_answer
-from tests.unit.transport.peer.members import Member, ask, request, run, until
+from tests.patience import until
+from tests.unit.transport.peer.members import Member, ask, request, run
 
 
 def test_our_answer_is_read_as_the_time_it_says() -> None:

@@ -9,7 +9,8 @@ from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.transport.peer.snapshot_post import PIECE_BYTES
 from tests.exports import BytesDatabase
-from tests.unit.transport.peer.members import Member, run, until
+from tests.patience import until
+from tests.unit.transport.peer.members import Member, run
 
 SIZE = 64 << 20
 

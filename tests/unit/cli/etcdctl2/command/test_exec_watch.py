@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.waiting import wait_until
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
 from tests.unit.cli.etcdctl2.command.test_watch import CHANGE, CLEARED, DIRECTORY
 from tests.unit.cli.etcdctl2.fake_member import Outcome, answer, member_with
@@ -38,7 +37,7 @@ def test_the_program_is_told_of_the_change(form: str, tmp_path: Path) -> None:
         outcome = exec_watch(member.url, *words)
     assert (outcome.code, outcome.err.splitlines()[0]) == (4, "Ignored dir /x/d change")
     assert member.requests[0].startswith("GET /v2/keys/x?")
-    wait_until("the program has written", lambda: place.exists() and place.read_text() == "set /x/y v 7 -r\n")
+    wait_until(lambda: place.exists() and place.read_text() == "set /x/y v 7 -r\n", "the program has written")
 
 
 def test_programs_that_cannot_be_run() -> None:
