@@ -31,6 +31,7 @@ def test_it_can_be_turned_off(tmp_path: Path, setting: str, status: int) -> None
                 async def get(path: str, **more: str) -> HttpAnswer:
                     return await fetch(f"http://{address}{path}", headers=more, timeout_seconds=PATIENCE_SECONDS)
 
+                assert (await get("/dashboard")).status == (308 if status == 200 else status)
                 assert (await get("/dashboard/")).status == status
                 assert (await get("/health")).status == 200
                 if status == 200:

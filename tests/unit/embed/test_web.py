@@ -28,3 +28,11 @@ def test_a_member_that_nobody_asks_by_http_builds_none(tmp_path: Path) -> None:
 def test_a_start_imports_no_web_framework() -> None:
     code = "import sys, etcdkit.embed.etcd; print({'starlette', 'uvicorn', 'prometheus_client'} & set(sys.modules))"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "set()\n"
+
+
+def test_a_request_for_health_imports_neither_dashboard_nor_client() -> None:
+    """Each member of a cluster gets HTTP/1.1 requests, so these imports stay in the memory of all."""
+    code = "import sys, etcdkit.embed.web; print(*sys.modules)"
+    modules = set(subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout.split())
+    assert "etcdkit.api.ops.health" in modules
+    assert not modules & {"etcdkit.api.dashboard.app", "etcdkit.client.aio", "etcdkit.client.rpc.client", "websockets"}

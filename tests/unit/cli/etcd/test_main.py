@@ -20,6 +20,7 @@ import pytest
 
 from etcdkit import Client
 from etcdkit.cli.etcd.watchdog import IDLE_CHECK_SECONDS, WAITING_SECONDS_MIN
+from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment, free_port
 
@@ -250,3 +251,14 @@ def test_a_start_imports_only_what_a_usual_member_needs() -> None:
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
 
     assert not {"yaml", "websockets", "dns", "cryptography", "jwt", "bcrypt"} & set(done.stdout.split())
+
+
+def test_a_member_with_tls_loads_no_other_library_for_it(tmp_path: Path) -> None:
+    """The module `ssl` is enough for usual certificates; `cryptography` would add 8 MiB."""
+    authority, url = Authority(tmp_path, "ca"), f"https://127.0.0.1:{free_port()}"
+    flags = [*authority.issue("member").flags(), f"--trusted-ca-file={authority.cert}", "--client-cert-auth"]
+    with member(tmp_path, *flags, f"--listen-client-urls={url}", f"--advertise-client-urls={url}") as running:
+        running.wait_logged("serving client traffic securely")
+        mapped = Path(f"/proc/{running.process.pid}/maps").read_text()
+
+    assert "/uvloop/" in mapped and "/cryptography/" not in mapped
