@@ -25,6 +25,7 @@ from tests.reference import REPOSITORY, clean_environment
 
 CONTAINERFILE: Final = REPOSITORY / "contrib/Containerfile"
 SOURCE, PROGRAMS, STATE, LINKS = "/source", "/opt/etcdkit", "/var/lib/etcdkit", "/usr/local/bin"
+LIBRARY: Final = "/usr/local/lib"  # has the standard library
 USER: Final = "nobody"  # in place of the user that the image creates
 # That user may still read the interpreter and the test's folder, wherever they lie.
 KEEP_ACCESS: Final = (
@@ -51,7 +52,7 @@ def instructions(kind: str) -> list[str]:
 
 def here(text: str, folder: Path) -> str:
     """Put the image's paths below a folder."""
-    for path in (SOURCE, PROGRAMS, STATE, LINKS):
+    for path in (SOURCE, PROGRAMS, STATE, LINKS, LIBRARY):
         text = text.replace(path, str(folder) + path)
     return text
 
@@ -83,8 +84,9 @@ def finish_image(folder: Path) -> dict[str, str]:
     """Carry out the steps after the installation; return the image's variables."""
     launcher = folder / "source/contrib/container/etcd"
     launcher.write_text(here(launcher.read_text(), folder).replace('USER = "etcdkit"', f'USER = "{USER}"'))
-    for path in (STATE, LINKS):
+    for path in (STATE, LINKS, LIBRARY):
         Path(here(path, folder)).mkdir(parents=True)
+    Path(here(f"{LIBRARY}/standard.py", folder)).touch()
     for step in instructions("RUN"):
         if "apt-get" not in step and "pip install" not in step:
             subprocess.run(["/bin/sh", "-c", here(step, folder)], check=True)
@@ -205,3 +207,7 @@ def test_root_is_kept_for_installers_and_left_for_the_volume(image):
     assert start(image, before=KEEP_ACCESS)[0] == 0, "the user could not open what root has left"
     os.chown(volume / "data/member", user, -1)
     assert start(image, before=KEEP_ACCESS)[0] == user
+
+
+def test_the_standard_library_has_byte_code(image, tmp_path):
+    assert list(Path(here(LIBRARY, tmp_path)).glob("__pycache__/standard.*.pyc"))
