@@ -13,7 +13,7 @@ from random import Random
 
 import pytest
 
-from etcdkit.admin.rescue_report import report_of
+from etcdkit.admin.advice import report_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir

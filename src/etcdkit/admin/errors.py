@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from etcdkit.base.errors import EtcdError
+
 
 class AdminError(Exception):
     """An operation has failed; `str()` says why."""
@@ -21,3 +26,25 @@ class InvalidDatabase(AdminError):
 
 class ClusterRefused(AdminError):
     """The endpoints cannot be examined: they refuse the user, or are no voters."""
+
+
+def reason_of(error: OSError) -> str:
+    """Return the system's text in Go's spelling."""
+    return (error.strerror or "").lower()
+
+
+@contextmanager
+def file_errors(path: object, step: str = "", kind: type[AdminError] = AdminError) -> Iterator[None]:
+    """Turn an OSError into an error that names the step and the file, or else `path`."""
+    try:
+        yield
+    except OSError as error:
+        raise kind(f"{step}{' ' if step else ''}{error.filename or path}: {reason_of(error)}") from None
+
+
+@contextmanager
+def request_errors(prefix: str = "") -> Iterator[None]:
+    try:
+        yield
+    except EtcdError as error:
+        raise AdminError(f"{prefix}{error}") from error

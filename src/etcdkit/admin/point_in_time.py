@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from etcdkit.admin.access import AdminLog
 from etcdkit.admin.archive.folder import Archive, append_digest, list_archives
@@ -35,7 +35,7 @@ from etcdkit.admin.archive.overview import describe_history
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
 from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.errors import AdminError, file_errors
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
@@ -58,13 +58,6 @@ class PointInTime:
             raise ValueError("--revision must not be negative")
 
 
-class RestorePoint(NamedTuple):
-    """The revision of a history that is to be restored."""
-
-    history: History
-    revision: int
-
-
 def check_is_whole(path: str) -> None:
     """Raise AdminError if the argument of a plain restore is an incremental archive, or a folder of archives."""
     with suppress(OSError):
@@ -79,15 +72,14 @@ def check_is_whole(path: str) -> None:
 def snapshot_at(folder: Path, point: PointInTime, data_dir: Path, log: AdminLog) -> Iterator[Path]:
     """Report what is restored, and yield a full archive of it, which exists inside the block. Raise AdminError."""
     try:
-        history, revision = choose_point(folder, point, log)
-        chain = plan_restore(history.archives, revision, read_compact_revision)
-        check_chain(chain, log)
-        with _scratch_folder(data_dir) as scratch:
-            yield build_snapshot(chain, revision, scratch / "snapshot.db", log)
+        with file_errors(data_dir):
+            history, revision = choose_point(folder, point, log)
+            chain = plan_restore(history.archives, revision, read_compact_revision)
+            check_chain(chain, log)
+            with _scratch_folder(data_dir) as scratch:
+                yield build_snapshot(chain, revision, scratch / "snapshot.db", log)
     except StorageError as error:
         raise AdminError(str(error)) from None
-    except OSError as error:
-        raise AdminError(f"{error.filename or data_dir}: {(error.strerror or '').lower()}") from None
 
 
 @contextmanager
@@ -106,8 +98,8 @@ def _scratch_folder(data_dir: Path) -> Iterator[Path]:
         raise
 
 
-def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> RestorePoint:
-    """Return what is wanted, and report it. Raise NotArchived, OSError or StorageError."""
+def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> tuple[History, int]:
+    """Return the wanted history and revision, and report them. Raise NotArchived, OSError or StorageError."""
     histories = read_histories(folder)
     if not histories:
         raise NotArchived(f"{folder} has no archives of `etcdctl snapshot save --keep`")
@@ -117,20 +109,20 @@ def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> RestorePoi
         if not allowed:
             raise NotArchived(f"there is no history {wanted.history}:{_listed(histories, histories)}")
     if wanted.at is not None:
-        point = _choose_by_time(allowed, histories, round(wanted.at.timestamp() * 1000), log)
+        history, revision = _choose_by_time(allowed, histories, round(wanted.at.timestamp() * 1000), log)
     else:
-        point = _choose_by_revision(allowed, histories, wanted.revision, log)
+        history, revision = _choose_by_revision(allowed, histories, wanted.revision, log)
     if wanted.at is None and not wanted.revision:
-        for text in list_lost_ends(folder, point.history, is_newest=point.history is histories[-1]):
+        for text in list_lost_ends(folder, history, is_newest=history is histories[-1]):
             log.warn(f"this may not be the last revision that was saved. {text}")
     if len(histories) > 1:
-        log.info(f"It is from {describe_history(point.history, histories)}")
-    return point
+        log.info(f"It is from {describe_history(history, histories)}")
+    return history, revision
 
 
 def _choose_by_revision(
     allowed: Sequence[History], histories: Sequence[History], revision: int, log: AdminLog
-) -> RestorePoint:
+) -> tuple[History, int]:
     """Revision 0 is the last one."""
     found = allowed
     if revision and len(allowed) > 1:
@@ -140,7 +132,7 @@ def _choose_by_revision(
     history = _only_one(found, histories, f"revision {revision}" if revision else "the last revision")
     revision = revision or last_revision(history.archives)
     log.info(f"Restoring revision {revision}")
-    return RestorePoint(history, revision)
+    return history, revision
 
 
 def _had_revision(archives: Sequence[Archive], revision: int) -> bool:
@@ -155,7 +147,7 @@ def _had_revision(archives: Sequence[Archive], revision: int) -> bool:
 
 def _choose_by_time(
     allowed: Sequence[History], histories: Sequence[History], time_ms: int, log: AdminLog
-) -> RestorePoint:
+) -> tuple[History, int]:
     """Take the last revision that was recorded up to a time."""
     found, covered = [], ""
     records = {history.number: read_records(history.archives) for history in allowed}
@@ -177,7 +169,7 @@ def _choose_by_time(
     log.info(f"Restoring revision {record.revision}, recorded at {format_time(record.time_ms)}")
     if doubt := describe_doubt(records[history.number], record, time_ms):
         log.warn(doubt)
-    return RestorePoint(history, record.revision)
+    return history, record.revision
 
 
 def _only_one(found: Sequence[History], histories: Sequence[History], what: str) -> History:
@@ -226,8 +218,8 @@ def _check_revisions_grow(archives: Sequence[Archive]) -> None:
 
 def build_snapshot(chain: Sequence[Archive], revision: int, target: Path, log: AdminLog) -> Path:
     """Write a full archive with the state at a revision. Raise ArchiveDamaged, StorageError or OSError."""
-    with BoltReader(chain[0].path) as base:
-        replay = ArchiveReplay(base, chain, revision)
+    replay = ArchiveReplay(chain, revision)
+    with replay:
         rewrite_bolt(replay, target, {})
     if guessed := replay.leases.guessed:
         log.warn(

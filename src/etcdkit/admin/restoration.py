@@ -12,10 +12,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
-from etcdkit.admin.advice import check_not_left_behind
-from etcdkit.admin.errors import AdminError, InvalidDatabase
+from etcdkit.admin.advice import check_not_left_behind, report_of
+from etcdkit.admin.errors import AdminError, InvalidDatabase, reason_of
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
-from etcdkit.admin.rescue_report import report_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
@@ -130,4 +129,4 @@ def _write(
         raise AdminError(str(error)) from None
     except OSError as error:
         step = "open" if error.filename == snapshot else "mkdir"
-        raise AdminError(f"{step} {error.filename}: {(error.strerror or '').lower()}") from None
+        raise AdminError(f"{step} {error.filename}: {reason_of(error)}") from None

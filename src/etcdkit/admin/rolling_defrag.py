@@ -9,10 +9,11 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.admin.access import DEFAULT_LOG, HEALTH_KEY, AdminLog, ClusterAccess, access_of
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.errors import AdminError, request_errors
 from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
@@ -106,13 +107,11 @@ def defragment(
 
 
 def _defragment(access: ClusterAccess, endpoint: str) -> int:
-    with access.new_client([endpoint]) as client:
-        try:
-            # No time limit: the member would go on after it, and the next one would begin at the same time.
-            client.maintenance.defragment(timeout=None)
-            return client.maintenance.status().dbSize
-        except EtcdError as error:
-            raise AdminError(f"failed to defragment etcd member[{endpoint}], and stopped: {error}") from None
+    failure = f"failed to defragment etcd member[{endpoint}], and stopped: "
+    with access.new_client([endpoint]) as client, request_errors(failure):
+        # No time limit: the member would go on after it, and the next one would begin at the same time.
+        client.maintenance.defragment(timeout=None)
+        return client.maintenance.status().dbSize
 
 
 def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: float) -> list[MemberState]:
@@ -146,44 +145,31 @@ def _ask_member(access: ClusterAccess, member: rpc.Member, is_corrupt: bool) -> 
             status = client.maintenance.status()
             if not status.leader:
                 problem = "has no leader"
-            _read(client)
+            with suppress(PermissionDenied):  # A member answers when it has applied what the cluster has agreed on.
+                client.kv.get(HEALTH_KEY)
     except (EtcdError, AdminError) as error:
         return MemberState(member.ID, endpoint, problem=f"does not answer: {error}")
     is_leader = status.leader == member.ID
     return MemberState(member.ID, endpoint, is_leader, status.dbSize, status.dbSizeInUse, problem)
 
 
-def _read(client: RpcClient) -> None:
-    """Read a key. A member answers when it has applied what the cluster has agreed on."""
-    try:
-        client.kv.get(HEALTH_KEY)
-    except PermissionDenied:
-        pass
-
-
 def _list_learners(cluster: RpcClient) -> list[str]:
     """Return the endpoint of each learner, or its id if it has never started."""
-    try:
+    with request_errors("failed to list members: "):
         members = cluster.cluster.member_list().members
-    except EtcdError as error:
-        raise AdminError(f"failed to list members: {error}") from None
     return [next(iter(member.clientURLs), format_id(member.ID)) for member in members if member.isLearner]
 
 
 def _list_full(cluster: RpcClient) -> list[int]:
     """Return the members that have raised NOSPACE."""
-    try:
+    with request_errors("failed to list alarms: "):
         alarms = cluster.maintenance.alarms().alarms
-    except EtcdError as error:
-        raise AdminError(f"failed to list alarms: {error}") from None
     return [alarm.memberID for alarm in alarms if alarm.alarm == rpc.NOSPACE]
 
 
 def _disarm(cluster: RpcClient, log: AdminLog) -> None:
     """Disarm NOSPACE, and no other alarm."""
     for member_id in _list_full(cluster):
-        try:
+        with request_errors("failed to disarm NOSPACE: "):
             cluster.maintenance.disarm(member_id, rpc.NOSPACE)
-        except EtcdError as error:
-            raise AdminError(f"failed to disarm NOSPACE: {error}") from None
         log.info(f"Disarmed NOSPACE of member {format_id(member_id)}")

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdkit.admin.access import ClientAccess
-from etcdkit.admin.errors import AdminError
-from etcdkit.base.errors import EtcdError
+from etcdkit.admin.access import ClientAccess, ClusterAccess
+from etcdkit.admin.errors import request_errors
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.usage.scan import UsageScan
@@ -23,15 +23,14 @@ def usage(client: Client, prefix: Text = "", *, depth: int = 1, delimiter: Text 
     if depth < 1 or limit < 1 or not delimiter:
         raise ValueError("depth and limit must be at least 1, and the delimiter must not be empty")
     tally = UsageTally(to_bytes(prefix), depth=depth, delimiter=to_bytes(delimiter), rows_max=limit)
-    try:
-        return tally.report(asyncio.run(_scan(ClientAccess(client), tally)))
-    except EtcdError as error:
-        raise AdminError(str(error)) from error
+    return asyncio.run(measure(ClientAccess(client), tally, lambda _: None))
 
 
-async def _scan(access: ClientAccess, tally: UsageTally) -> int:
+async def measure(access: ClusterAccess, tally: UsageTally, show: Callable[[str], None]) -> UsageReport:
+    """The time limit is for each read, not for all of them together. `show` gets the progress. Raise AdminError."""
     async with access.make_async_client(access.endpoints, is_quiet=True) as client:
         scan = UsageScan(partial(client.call, method.KV_RANGE), tally)
-        async for _ in scan.run():
-            pass
-    return scan.revision
+        with request_errors():
+            async for _ in scan.run():
+                show(f"read {scan.done} of {scan.total} keys")
+    return tally.report(scan.revision)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.admin.doctor.checks import CHECKS, check_is_complete
-from etcdkit.admin.doctor.facts import ClusterFacts, EtcdctlFlags, MemberFacts
+from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
 from etcdkit.pb import rpc_pb2 as rpc
 
 NOW = 10**9
@@ -32,9 +32,8 @@ def member(number=1, metrics=None, first=None, *, leader=1, term=2):
     )
 
 
-def cluster(*members, flags=None):
-    flags = flags or EtcdctlFlags({})
-    return ClusterFacts(now=NOW, endpoints=["a:1"], flags=flags, checks=list(CHECKS), members=list(members), alarms=[])
+def cluster(*members):
+    return ClusterFacts(now=NOW, endpoints=["a:1"], flags={}, checks=list(CHECKS), members=list(members), alarms=[])
 
 
 def syncs(fast, slow):
@@ -100,10 +99,9 @@ def test_a_cluster_that_commits_nothing_has_no_working_voter():
 
 
 def test_a_flag_is_advised_as_a_variable_if_the_shell_has_that():
-    flags = EtcdctlFlags({"cacert": "/my ca", "user": "root", "key": ""}, {"ETCDCTL_ENDPOINTS"})
-    assert (
-        cluster(member(1), flags=flags).etcdctl() == "ETCDCTL_ENDPOINTS=m1:2379 etcdctl --cacert='/my ca' --user=root"
-    )
+    facts = cluster(member(1))
+    facts.flags, facts.variables = {"cacert": "/my ca", "user": "root", "key": ""}, {"ETCDCTL_ENDPOINTS"}
+    assert facts.etcdctl() == "ETCDCTL_ENDPOINTS=m1:2379 etcdctl --cacert='/my ca' --user=root"
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdkit.admin.rescue_report import report_of
+from etcdkit.admin.advice import report_of
 from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.v2store import V2Store
 

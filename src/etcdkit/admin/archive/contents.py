@@ -6,23 +6,21 @@ is kept in memory; of values it is a digest, so that archives larger than the me
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container
 from hashlib import blake2b
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
-from etcdkit.admin.archive.verify import compact_revision_of, decode_change
+from etcdkit.admin.archive.folder import read_bucket
+from etcdkit.admin.archive.verify import compact_revision_of, read_changes, read_meta
 from etcdkit.admin.errors import AdminError
-from etcdkit.pb import kv_pb2
-from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
+from etcdkit.storage.schema.revisions import decode_revision
 
 DIGEST_BYTES: Final = 16
 
-
-class NoSuchRevision(AdminError):
-    """The archive does not have the revision; `str()` says which ones it has."""
+ValueT = TypeVar("ValueT")
 
 
 class ArchivedKey(NamedTuple):
@@ -36,7 +34,7 @@ class ArchivedKey(NamedTuple):
 
 
 class Contents:
-    """An archive at one revision; 0 is its last one. Raise NoSuchRevision, ArchiveDamaged or StorageError."""
+    """An archive at one revision; 0 is its last one. Raise AdminError or StorageError."""
 
     def __init__(self, path: Path, revision: int = 0) -> None:
         self._path = path
@@ -46,43 +44,29 @@ class Contents:
 
     def entries(self, prefix: bytes = b"") -> dict[bytes, ArchivedKey]:
         """Return all keys that begin with `prefix`, sorted."""
-        found: dict[bytes, ArchivedKey] = {}
-        for is_deletion, kv in self._changes():
-            if not kv.key.startswith(prefix):
-                continue
-            if is_deletion:
-                found.pop(kv.key, None)
-            else:
-                digest = blake2b(kv.value, digest_size=DIGEST_BYTES).digest()
-                found[kv.key] = ArchivedKey(kv.mod_revision, kv.version, kv.lease, len(kv.value), digest)
-        return dict(sorted(found.items()))
+        return dict(sorted(self._collect(lambda key: key.startswith(prefix), _describe).items()))
 
     def values(self, keys: Container[bytes]) -> dict[bytes, bytes]:
         """Return the values of some keys; keys that do not exist are left out."""
-        found: dict[bytes, bytes] = {}
-        for is_deletion, kv in self._changes():
-            if kv.key not in keys:
-                continue
+        return self._collect(lambda key: key in keys, lambda kv: kv.value)
+
+    def _collect(self, is_wanted: Callable[[bytes], bool], keep: Callable[[KeyValue], ValueT]) -> dict[bytes, ValueT]:
+        found: dict[bytes, ValueT] = {}
+        for _, is_deletion, kv in read_changes(self._path, self._revision):
             if is_deletion:
                 found.pop(kv.key, None)
-            else:
-                found[kv.key] = kv.value
+            elif is_wanted(kv.key):
+                found[kv.key] = keep(kv)
         return found
 
-    def _changes(self) -> Iterator[tuple[bool, kv_pb2.KeyValue]]:
-        with BoltReader(self._path) as reader:
-            for items in reader.iterate(buckets.NAMES[buckets.KEY]):
-                for name, value in items:
-                    if self._revision and decode_revision(name)[0] > self._revision:
-                        return
-                    if value:
-                        yield is_tombstone(name), decode_change(name, value)
-
     def _check_revision(self) -> None:
-        with BoltReader(self._path) as reader:
-            known = {key: value for items in reader.iterate(buckets.NAMES[buckets.META]) for key, value in items}
-            first = last = compact_revision_of(known)
-            for items in reader.iterate(buckets.NAMES[buckets.KEY]):
-                last = max(last, decode_revision(items[-1][0])[0])
+        first = last = compact_revision_of(read_meta(self._path))
+        for name, _ in read_bucket(self._path, buckets.NAMES[buckets.KEY]):
+            last = max(last, decode_revision(name)[0])
         if not first <= self._revision <= last:
-            raise NoSuchRevision(f"it has the revisions {first} to {last}, and not {self._revision}")
+            raise AdminError(f"it has the revisions {first} to {last}, and not {self._revision}")
+
+
+def _describe(kv: KeyValue) -> ArchivedKey:
+    digest = blake2b(kv.value, digest_size=DIGEST_BYTES).digest()
+    return ArchivedKey(kv.mod_revision, kv.version, kv.lease, len(kv.value), digest)

@@ -12,10 +12,13 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple
+
+from etcdkit.storage.bolt.reader import BoltReader, Item
 
 PART_SUFFIX: Final = ".part"
 PENDING_SUFFIX: Final = ".pending"
@@ -81,6 +84,13 @@ def pending_mark(archive: Path) -> Path:
 
 def is_pending(archive: Archive) -> bool:
     return pending_mark(archive.path).exists()
+
+
+def read_bucket(path: Path, name: bytes) -> Iterator[Item]:
+    """Yield the records of one bucket of an archive. Raise StorageError."""
+    with BoltReader(path) as reader:
+        for items in reader.iterate(name):
+            yield from items
 
 
 def append_digest(path: Path) -> None:

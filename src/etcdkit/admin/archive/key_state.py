@@ -12,11 +12,9 @@ from hashlib import blake2b
 from typing import Final, NamedTuple
 
 from etcdkit.admin.archive.folder import FIRST_REVISION, Archive
-from etcdkit.admin.archive.verify import ArchiveDamaged, decode_change
+from etcdkit.admin.archive.verify import ArchiveDamaged, read_changes, read_meta
 from etcdkit.pb import kv_pb2
-from etcdkit.storage.bolt.reader import BoltReader, Item
-from etcdkit.storage.schema import buckets
-from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
+from etcdkit.storage.bolt.reader import Item
 
 FINGERPRINT_BYTES: Final = 16
 _AT_BASE: Final = b"baseFingerprint"
@@ -67,15 +65,11 @@ class KeyState:
 
     def read(self, archive: Archive, revision: int) -> None:
         """Apply an archive's changes up to a revision. Raise ArchiveDamaged or StorageError."""
-        with BoltReader(archive.path) as reader:
-            for items in reader.iterate(buckets.NAMES[buckets.KEY]):
-                for name, value in items:
-                    kv = decode_change(name, value)
-                    # `snapshot restore --bump-revision` leaves a record without a value, which is no change.
-                    if value and self.revision < decode_revision(name)[0] <= revision:
-                        if not archive.is_full and not self.can_follow(kv, is_tombstone(name)):
-                            raise _other_history(archive)
-                        self.apply(kv, is_tombstone(name))
+        for changed, is_deletion, kv in read_changes(archive.path, revision):
+            if changed > self.revision:
+                if not archive.is_full and not self.can_follow(kv, is_deletion):
+                    raise _other_history(archive)
+                self.apply(kv, is_deletion)
         self.revision = revision
 
 
@@ -102,16 +96,10 @@ def encode_fingerprints(*, base: int, end: int) -> list[Item]:
 
 def read_fingerprints(archive: Archive) -> tuple[int, int] | None:
     """Return those at the beginning and the end of an incremental archive; None if an older version wrote it."""
-    known = read_meta(archive)
+    known = read_meta(archive.path)
     if _AT_BASE not in known or _AT_END not in known:
         return None
     return int.from_bytes(known[_AT_BASE], "big"), int.from_bytes(known[_AT_END], "big")
-
-
-def read_meta(archive: Archive) -> dict[bytes, bytes]:
-    """Return the bucket `meta`. Raise StorageError."""
-    with BoltReader(archive.path) as reader:
-        return dict(item for items in reader.iterate(buckets.NAMES[buckets.META]) for item in items)
 
 
 def _other_history(archive: Archive) -> ArchiveDamaged:

@@ -20,9 +20,9 @@ from math import inf
 from struct import Struct
 from typing import Final, NamedTuple
 
-from etcdkit.admin.archive.folder import Archive
-from etcdkit.admin.archive.key_state import read_meta
-from etcdkit.storage.bolt.reader import BoltReader, Item
+from etcdkit.admin.archive.folder import Archive, read_bucket
+from etcdkit.admin.archive.verify import read_meta
+from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.schema import buckets, records
 
 # The TTL of a lease that had ended before it was asked for. It is short, so that its keys vanish as they did then.
@@ -64,9 +64,8 @@ class LeaseHistory:
         self._revision = revision
         self._leased: dict[bytes, int] = {}  # key -> lease
         self._key_counts: Counter[int] = Counter()
-        self._periods: dict[
-            int, tuple[int, float]
-        ] = {}  # of those with keys at the revision: first, and after the last
+        # Of those with keys at the revision: the first revision, and the one after the last.
+        self._periods: dict[int, tuple[int, float]] = {}
         self._lost_keys_at: dict[int, int] = {}  # up to the revision
         self._first_puts: dict[tuple[Archive, int], int] = {}
         self.guessed: list[int] = []
@@ -116,14 +115,13 @@ class LeaseHistory:
 
     def _read(self, archive: Archive) -> tuple[list[tuple[int, _Reading]], dict[int, bytes] | None]:
         """Return what an archive knows of leases, and those that it lists as existing at its end."""
-        meta = {} if archive.is_full else read_meta(archive)
+        meta = {} if archive.is_full else read_meta(archive.path)
         if _TTLS in meta:
             known = [(it, _Reading(at, at, encode_lease(it, ttl))) for it, at, ttl in _ROW.iter_unpack(meta[_TTLS])]
             idle = {lease: encode_lease(lease, ttl) for lease, _, ttl in _ROW.iter_unpack(meta.get(_IDLE, b""))}
             return known, idle if _IDLE in meta else None
-        with BoltReader(archive.path) as reader:
-            pages = reader.iterate(buckets.NAMES[buckets.LEASE])
-            stored = {records.decode_lease_id(key): record for items in pages for key, record in items}
+        items = read_bucket(archive.path, buckets.NAMES[buckets.LEASE])
+        stored = {records.decode_lease_id(key): record for key, record in items}
         end = archive.revision
         if archive.is_full:
             return [(lease, _Reading(end, end, record)) for lease, record in stored.items()], stored

@@ -10,16 +10,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.admin.archive.folder import Archive, list_archives, parse_name
+from etcdkit.admin.archive.folder import Archive, list_archives, parse_name, read_bucket
 from etcdkit.admin.archive.history import History, NotArchived, last_revision, plan_restore
-from etcdkit.admin.archive.key_state import KeyState, read_meta, read_state
-from etcdkit.admin.archive.verify import ArchiveDamaged, compact_revision_of
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.archive.key_state import KeyState, read_state
+from etcdkit.admin.archive.verify import ArchiveDamaged, compact_revision_of, read_meta
+from etcdkit.admin.errors import file_errors
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision
 
@@ -61,10 +61,8 @@ def read_histories(folder: Path) -> list[History]:
 
 def list_histories(folder: str | Path) -> list[History]:
     """Return the histories of a folder with their archives, the oldest first. Raise AdminError."""
-    try:
+    with file_errors(folder):
         return read_histories(Path(folder))
-    except OSError as error:
-        raise AdminError(f"{error.filename}: {(error.strerror or '').lower()}") from None
 
 
 def append_archive(histories: list[History], archive: Archive, verdict: LineageVerdict, number: int = 0) -> None:
@@ -109,11 +107,10 @@ def compare(archives: Sequence[Archive], full: Archive) -> LineageVerdict:
     """Return whether a full archive is of the same history as those before it, as far as anything shows."""
     if full.revision < last_revision(archives):
         return ENDED
-    try:
-        found = _read_newest_state(archives)
-        return SAME if found is None else _compare_keys(*found, full)
-    except (ArchiveDamaged, StorageError):
-        return SAME  # A file that cannot be read contradicts nothing.
+    with suppress(ArchiveDamaged, StorageError):
+        if found := _read_newest_state(archives):
+            return _compare_keys(*found, full)
+    return SAME  # A file that cannot be read contradicts nothing.
 
 
 def read_last_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState]:
@@ -126,16 +123,14 @@ def read_last_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState]:
 
 
 def read_compact_revision(archive: Archive) -> int:
-    return compact_revision_of(read_meta(archive))
+    return compact_revision_of(read_meta(archive.path))
 
 
 def _read_newest_state(archives: Sequence[Archive]) -> tuple[Archive, KeyState] | None:
     """If the end of the history cannot be read, the newest full archive that can is the next best."""
     for candidate in (archives, *([archive] for archive in reversed(archives) if archive.is_full)):
-        try:
+        with suppress(NotArchived, ArchiveDamaged, StorageError):
             return read_last_state(candidate)
-        except (NotArchived, ArchiveDamaged, StorageError):
-            continue
     return None
 
 
@@ -168,20 +163,14 @@ def _keys_fit(before: KeyState, after: KeyState) -> bool:
 
 def _was_bumped(full: Archive, after: int) -> bool:
     """Return whether `snapshot restore --bump-revision` has left its record behind a revision."""
-    with BoltReader(full.path) as reader:
-        pages = reader.iterate(buckets.NAMES[buckets.KEY])
-        return any(not value and decode_revision(name)[0] > after for items in pages for name, value in items)
+    items = read_bucket(full.path, buckets.NAMES[buckets.KEY])
+    return any(not value and decode_revision(name)[0] > after for name, value in items)
 
 
 def _has_same_log(old: Archive, new: Archive) -> bool:
     """Return whether both may come from one raft log: a member has stayed, and each revision had an entry."""
-    old_members, new_members = _read_member_ids(old), _read_member_ids(new)
-    if old_members and new_members and not old_members & new_members:
+    old_members, new_members = (dict(read_bucket(it.path, buckets.NAMES[buckets.MEMBERS])) for it in (old, new))
+    if old_members and new_members and old_members.keys().isdisjoint(new_members):
         return False
-    old_index, new_index = (meta.decode_u64(read_meta(archive).get(meta.CONSISTENT_INDEX)) for archive in (old, new))
+    old_index, new_index = (meta.decode_u64(read_meta(it.path).get(meta.CONSISTENT_INDEX)) for it in (old, new))
     return not old_index or new_index - old_index + INDEX_TOLERANCE >= new.revision - old.revision
-
-
-def _read_member_ids(archive: Archive) -> set[bytes]:
-    with BoltReader(archive.path) as reader:
-        return {key for items in reader.iterate(buckets.NAMES[buckets.MEMBERS]) for key, _ in items}

@@ -23,30 +23,22 @@ _LEASE: Final = buckets.NAMES[buckets.LEASE]
 assert _KEY < _LEASE, "leases are known once the keys were read"
 
 
-class ArchiveReplay:
+class ArchiveReplay(BoltReader):
     """A source for `rewrite_bolt`, which reads the buckets once, in the order of their names."""
 
-    def __init__(self, base: BoltReader, archives: Sequence[Archive], revision: int) -> None:
-        """`base` is the first of the archives, opened."""
-        self._base = base
+    def __init__(self, archives: Sequence[Archive], revision: int) -> None:
+        super().__init__(archives[0].path)
         self._archives = archives
         self._revision = revision
         self.leases = LeaseHistory(revision)
 
-    @property
-    def page_bytes(self) -> int:
-        return self._base.page_bytes
-
-    def bucket_names(self) -> list[bytes]:
-        return self._base.bucket_names()
-
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         if bucket == _KEY:
             return self._changes()
-        return iter([self.leases.list_records(self._archives)]) if bucket == _LEASE else self._base.iterate(bucket)
+        return iter([self.leases.list_records(self._archives)]) if bucket == _LEASE else super().iterate(bucket)
 
     def _changes(self) -> Iterator[list[Item]]:
-        for items in self._base.iterate(_KEY):
+        for items in super().iterate(_KEY):
             yield self._take(self._archives[0], items, 0)
         # Incremental archives may begin before the end of the one before. A page may end within a revision.
         for before, archive in pairwise(self._archives):

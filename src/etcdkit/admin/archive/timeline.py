@@ -10,10 +10,9 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.archive.folder import Archive, read_bucket
 from etcdkit.admin.archive.history import NotArchived, Record, find_record
 from etcdkit.admin.archive.verify import TIMES_BUCKET
-from etcdkit.storage.bolt.reader import BoltReader
 
 # The longest time between two records of an archiver that follows its cluster.
 RECORD_INTERVAL_MS: Final = 10_000
@@ -27,12 +26,10 @@ def read_records(archives: Sequence[Archive]) -> list[Record]:
 
 def read_noted(archive: Archive) -> list[Record]:
     """Return the records in an incremental archive, the oldest first. Raise StorageError."""
-    with BoltReader(archive.path) as reader:
-        return [
-            Record(int.from_bytes(revision, "big"), int.from_bytes(time_ms, "big"), is_read=True)
-            for items in reader.iterate(TIMES_BUCKET)
-            for time_ms, revision in items
-        ]
+    return [
+        Record(int.from_bytes(revision, "big"), int.from_bytes(time_ms, "big"), is_read=True)
+        for time_ms, revision in read_bucket(archive.path, TIMES_BUCKET)
+    ]
 
 
 def check_is_covered(records: Sequence[Record], chosen: Record, time_ms: int) -> None:

@@ -13,13 +13,15 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.archive.folder import read_bucket
+from etcdkit.admin.errors import AdminError, reason_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import auth_pb2, kv_pb2
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest
@@ -61,7 +63,7 @@ def verify_archive(path: str | Path, *, check_hash: bool = True) -> ArchiveSumma
         with BoltReader(path) as reader:
             _verify_buckets(reader, summary)
     except OSError as error:
-        raise ArchiveDamaged(f"{path}: {(error.strerror or '').lower()}") from None
+        raise ArchiveDamaged(f"{path}: {reason_of(error)}") from None
     except (ArchiveRefused, StorageError) as error:
         raise ArchiveDamaged(str(error)) from None
     return summary
@@ -76,13 +78,13 @@ def _verify_buckets(reader: BoltReader, summary: ArchiveSummary) -> None:
         summary.notes.append(f"buckets that this version does not know: {', '.join(unknown)}")
     leased = _verify_revisions(reader, summary)
     leases = _verify_leases(reader)
-    lost = sum(lease not in leases for lease in leased.values())
+    lost = sum(lease not in leases for lease in leased)
     if lost and TIMES_BUCKET not in names:
         summary.notes.append(f"{lost} keys belong to a lease that is gone: they will never expire")
     summary.leases = len(leases)
     _verify_auth(reader, summary)
     _verify_members(reader, summary)
-    summary.compact_revision = _read_compact_revision(reader)
+    summary.compact_revision = compact_revision_of(dict(_items(reader, buckets.META)))
     # The last change may have been a deletion that a compaction removed.
     summary.revision = max(summary.revision, summary.compact_revision)
     for items in reader.iterate(TIMES_BUCKET):
@@ -91,29 +93,32 @@ def _verify_buckets(reader: BoltReader, summary: ArchiveSummary) -> None:
         summary.revision = max(summary.revision, int.from_bytes(items[-1][1], "big"))
 
 
-def _verify_revisions(reader: BoltReader, summary: ArchiveSummary) -> dict[bytes, int]:
-    """Check the history of all keys; return key -> lease for those that have one now."""
-    live: dict[bytes, tuple[int, int]] = {}  # key -> (create revision, version)
-    leased: dict[bytes, int] = {}
+def _verify_revisions(reader: BoltReader, summary: ArchiveSummary) -> list[int]:
+    """Check the history of all keys; return the lease of each one that has one now."""
+    live: dict[bytes, tuple[int, int, int]] = {}  # key -> (create revision, version, lease)
     for items in reader.iterate(buckets.NAMES[buckets.KEY]):
         for name, value in items:
             if not value:  # `snapshot restore --bump-revision` leaves such a record at its new revision.
                 continue
             kv = decode_change(name, value)
             summary.revisions += 1
-            if is_tombstone(name):
-                live.pop(kv.key, None)
-                leased.pop(kv.key, None)
-                continue
-            _check_version(name, kv, live.get(kv.key))
-            live[kv.key] = kv.create_revision, kv.version
-            if kv.lease:
-                leased[kv.key] = kv.lease
-            else:
-                leased.pop(kv.key, None)
+            before = live.pop(kv.key, None)
+            if not is_tombstone(name):
+                _check_version(name, kv, before and before[:2])
+                live[kv.key] = kv.create_revision, kv.version, kv.lease
         summary.revision = decode_revision(items[-1][0])[0]
     summary.keys = len(live)
-    return leased
+    return [lease for _, _, lease in live.values() if lease]
+
+
+def read_changes(path: Path, last: int = 0) -> Iterator[tuple[int, bool, kv_pb2.KeyValue]]:
+    """Yield the revision, whether it is a deletion, and the key; up to `last`. Raise ArchiveDamaged or StorageError."""
+    for name, value in read_bucket(path, buckets.NAMES[buckets.KEY]):
+        if is_revision(name) and 0 < last < decode_revision(name)[0]:
+            return
+        kv = decode_change(name, value)
+        if value:  # See `_verify_revisions`.
+            yield decode_revision(name)[0], is_tombstone(name), kv
 
 
 def decode_change(name: bytes, value: bytes) -> kv_pb2.KeyValue:
@@ -182,8 +187,9 @@ def _verify_members(reader: BoltReader, summary: ArchiveSummary) -> None:
         summary.members += 1
 
 
-def _read_compact_revision(reader: BoltReader) -> int:
-    return compact_revision_of(dict(_items(reader, buckets.META)))
+def read_meta(path: Path) -> dict[bytes, bytes]:
+    """Return the bucket `meta`. Raise StorageError."""
+    return dict(read_bucket(path, buckets.NAMES[buckets.META]))
 
 
 def compact_revision_of(known: dict[bytes, bytes]) -> int:
@@ -192,11 +198,7 @@ def compact_revision_of(known: dict[bytes, bytes]) -> int:
     A member finishes a scheduled compaction when it starts, so that one counts, too.
     """
     found = [known.get(name, b"") for name in (meta.SCHEDULED_COMPACT_REVISION, meta.FINISHED_COMPACT_REVISION)]
-    return max(decode_revision(key)[0] if is_revision_key(key) else 0 for key in found)
-
-
-def is_revision_key(key: bytes) -> bool:
-    return len(key) > U64_BYTES and is_revision(key)
+    return max(decode_revision(key)[0] if is_revision(key) else 0 for key in found)
 
 
 def _text(name: bytes) -> str:

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Sequence
 
 from etcdkit.admin.archive.folder import Archive, is_pending, pending_mark
-from etcdkit.admin.errors import AdminError
+from etcdkit.admin.errors import AdminError, reason_of
 
 
 class AfterSave:
@@ -49,7 +49,7 @@ class AfterSave:
             # An absolute path cannot be taken for a flag, or for a remote of rclone or scp.
             process = subprocess.Popen([self.program, archive.path.absolute()], stdin=subprocess.DEVNULL)
         except OSError as error:
-            raise self._failure(archive, (error.strerror or "").lower()) from None
+            raise self._failure(archive, reason_of(error)) from None
         self._running = process, archive
 
     def _failure(self, archive: Archive, reason: str) -> AdminError:

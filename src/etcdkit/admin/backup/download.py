@@ -9,7 +9,7 @@ import os
 import time
 
 from etcdkit.admin.access import AdminLog, ClusterAccess
-from etcdkit.admin.errors import DownloadError
+from etcdkit.admin.errors import DownloadError, reason_of
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import human_bytes
 from etcdkit.client.sync.maintenance import download_snapshot
@@ -40,7 +40,7 @@ def download(access: ClusterAccess, log: AdminLog, endpoint: str, part: str, ope
     except OSError as error:
         if error.filename is None:
             raise DownloadError(f"{part}: {error.strerror}") from None
-        raise DownloadError(f"could not open {part} (open {part}: {(error.strerror or '').lower()})") from None
+        raise DownloadError(f"could not open {part} (open {part}: {reason_of(error)})") from None
     log.step("completed snapshot read; closing", {})
     log.step("fetched snapshot", {"endpoint": endpoint, "size": size, "took": _human_time(time.monotonic() - started)})
     return version

@@ -12,11 +12,12 @@ from __future__ import annotations
 import fcntl
 import os
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, suppress
+from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
+from etcdkit.admin.access import AdminLog
 from etcdkit.admin.archive.folder import (
     PART_SUFFIX,
     PENDING_SUFFIX,
@@ -36,7 +37,7 @@ from etcdkit.admin.archive.lineage import (
     read_histories,
 )
 from etcdkit.admin.backup.retention import Retention
-from etcdkit.admin.errors import AdminError, FileError
+from etcdkit.admin.errors import AdminError, FileError, file_errors
 
 # Archives contain all keys and the password hashes of all users.
 FILE_MODE: Final = 0o600
@@ -104,38 +105,36 @@ class BackupFolder:
             os.fsync(self._descriptor)
         return archive
 
-    def remove_outdated(self, retention: Retention) -> list[Archive]:
-        """Remove what the policy does not keep, unless it waits for --after-save; return it. Raise AdminError."""
-        outdated = retention.list_outdated(self.histories(), time.time())
-        removed = [archive for archive in outdated if not is_pending(archive)]
+    def remove_outdated(self, retention: Retention, log: AdminLog) -> None:
+        """Remove what the policy does not keep, unless it waits for --after-save. Raise AdminError."""
         with reported(self.path):
-            for archive in removed:
+            for archive in filterfalse(is_pending, retention.list_outdated(self.histories(), time.time())):
                 archive.path.unlink(missing_ok=True)
-        return removed
+                log.info(f"Removed {archive.path}")
 
     def close(self) -> None:
         """Release the lock."""
         os.close(self._descriptor)
 
 
-def replace_text(path: Path, text: str) -> None:
-    """Replace a small file as a whole. Raise OSError."""
-    part = path.with_suffix(".new")
-    with open(part, "w", opener=open_private) as file:
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    os.replace(part, path)
+def replace_text(path: Path, text: str, mode: int = FILE_MODE) -> None:
+    """Replace a small file; a reader never sees half of it. Raise OSError."""
+    part = path.with_name(f"{path.name}.new")  # A collector of metrics reads only names that end in .prom.
+    try:
+        with open(part, "w", opener=open_private) as file:
+            file.write(text)
+            file.flush()
+            os.fsync(file.fileno())
+        if mode != FILE_MODE:
+            part.chmod(mode)
+        os.replace(part, path)
+    finally:
+        part.unlink(missing_ok=True)
 
 
 def open_private(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_CLOEXEC, FILE_MODE)
 
 
-@contextmanager
-def reported(path: Path) -> Iterator[None]:
-    """Turn an OSError into an AdminError that names the file, or else `path`."""
-    try:
-        yield
-    except OSError as error:
-        raise FileError(f"{error.filename or path}: {(error.strerror or '').lower()}") from None
+def reported(path: Path) -> AbstractContextManager[None]:
+    return file_errors(path, kind=FileError)

@@ -16,6 +16,7 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import groupby
 from typing import Final
 
@@ -136,11 +137,9 @@ class Follower:
         try:
             yield from steps
         except EtcdError as error:
-            try:
+            with suppress(EtcdError):
                 while self.lost is None and (response := feed.read(NO_WAIT)) is not None:
                     yield from self._take(response)
-            except EtcdError:
-                pass
             self._disconnect(error)
 
     def _disconnect(self, error: EtcdError | AdminError) -> None:

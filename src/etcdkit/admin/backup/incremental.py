@@ -23,7 +23,7 @@ from math import inf
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.admin.archive.folder import append_digest, saved_seconds
+from etcdkit.admin.archive.folder import Archive, append_digest, saved_seconds
 from etcdkit.admin.archive.history import NotArchived
 from etcdkit.admin.archive.key_state import encode_fingerprints
 from etcdkit.admin.archive.leases import encode_lease, encode_ttls
@@ -33,7 +33,7 @@ from etcdkit.admin.backup.continuity import Break
 from etcdkit.admin.backup.feed import Feed
 from etcdkit.admin.backup.folder import open_private, reported
 from etcdkit.admin.backup.follower import Follower
-from etcdkit.admin.backup.saver import FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
+from etcdkit.admin.backup.saver import FULL_BESIDE, FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
 from etcdkit.admin.backup.times import Times
 from etcdkit.admin.errors import AdminError
 from etcdkit.base.invariant import StorageError
@@ -182,7 +182,7 @@ class IncrementalSaver:
     def _begin_again(self, broken: Break) -> None:
         """Make the full archive that the next incremental ones need. Raise AdminError, also if it is stopped first."""
         self._saver.log.info(f"The next archive is full: {broken.reason}")
-        self._saver.pause(self._seconds_until_next_full(), self._is_stopping)
+        self._saver.pause(seconds_until_due(self._list_full(), self._every, time.time()), self._is_stopping)
         if self._is_stopping():
             raise AdminError(f"{UNSAVED}: {broken.reason}")
         self._saver.save_full(ends_history=broken.ends_history)
@@ -195,13 +195,11 @@ class IncrementalSaver:
                 self._download = _Download(revision, follower.feed)
         elif self._download.revision.done():
             download, self._download = self._download, None
-            self._saver.is_full_failing = True
             # A failure does not stop the incremental ones.
-            with self._saver.tolerated(), self._saver.attempt():
+            with self._saver.tolerated(), self._saver.attempt(FULL_BESIDE):
                 revision_of_full = download.revision.result()
                 if not follower.is_still_on(download.feed):
                     raise AdminError("the connection was lost while a full archive was made; it is made again")
-                self._saver.is_full_failing = False
                 self._saver.publish(self._saver.folder.part(FULL_PART), None, revision_of_full)
             self._last_download = time.monotonic()
 
@@ -212,14 +210,12 @@ class IncrementalSaver:
             if not self._is_stopping():
                 wait([download.revision])  # The next one needs its file.
 
-    def _seconds_until_next_full(self) -> float:
-        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
-        return seconds_until_due(full, self._every, time.time())
+    def _list_full(self) -> list[Archive]:
+        return [archive for archive in self._saver.folder.archives() if archive.is_full]
 
     def _seconds_until_regular_full(self) -> float:
         """This is asked again and again, so a last one from the far future would put the next one off for ever."""
-        now = time.time()
-        full = [archive for archive in self._saver.folder.archives() if archive.is_full]
+        now, full = time.time(), self._list_full()
         ahead = saved_seconds(full[-1], now) - now if full else inf
         return 0.0 if ahead > self._full_every else max(ahead + self._full_every, 0.0)
 

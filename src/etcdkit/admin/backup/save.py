@@ -18,7 +18,7 @@ from etcdkit.admin.access import DEFAULT_LOG, AdminLog, ClusterAccess, access_of
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.admin.backup.incremental import IncrementalSaver
-from etcdkit.admin.backup.saver import METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver, seconds_until_due
+from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver, seconds_until_due
 from etcdkit.admin.errors import AdminError
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def save_archives(
                 saver.finish(wait=True)  # An archive that was saved before the failure still goes to --after-save.
             raise
         saver.finish(wait=True)
-        if saver.is_after_save_failing:
+        if AFTER_SAVE in saver.failed:
             raise AdminError("--after-save has failed: some archives still wait for it")
         return saver.folder.archives()
     finally:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -19,11 +19,11 @@ from etcdkit.admin.archive.lineage import ENDED, SAME, LineageVerdict, compare
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.admin.backup.after_save import AfterSave
 from etcdkit.admin.backup.download import download
-from etcdkit.admin.backup.folder import BackupFolder, reported
-from etcdkit.admin.backup.metrics import Attempt, format_metrics, write_metrics
+from etcdkit.admin.backup.folder import BackupFolder, replace_text, reported
+from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
-from etcdkit.admin.errors import AdminError, FileError
+from etcdkit.admin.errors import AdminError, FileError, reason_of
 from etcdkit.base.errors import EtcdError
 
 METRICS_NAME: Final = "etcd_backup.prom"
@@ -35,6 +35,8 @@ RETRY_SECONDS: Final = 60.0
 # How often a pause looks for the end of --after-save, and for a stop.
 LOOK_SECONDS: Final = 0.2
 WITHOUT_MAJORITY: Final = "a member without a majority answers only `etcdctl snapshot save FILE`"
+# What can fail. A full archive beside the incremental ones counts for itself: they must not hide its failure.
+ARCHIVE, FULL_BESIDE, AFTER_SAVE = "archive", "full archive beside", "after-save"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,13 +73,11 @@ class Saver:
         self._after_save = AfterSave(settings.after_save)
         self._unfinished: Archive | None = None  # The newest archive, until the steps after its naming are done.
         self._began = time.monotonic()  # Of the last attempt.
-        self.is_failing = False  # The last attempt has failed.
-        self.is_full_failing = False  # The last full archive has; incremental ones must not hide that.
-        self.is_after_save_failing = False  # Its last round has.
+        self.failed: set[str] = set()  # What has failed the last time that it was tried.
 
     def save_full(self, *, ends_history: bool = False) -> None:
         """Make a full archive of the cluster that answers. `ends_history`: it is another one. Raise AdminError."""
-        self.is_full_failing = False
+        self.failed.discard(FULL_BESIDE)
         with self.attempt():
             revision = self.download_full(self.access.endpoints)
             part = self.folder.part(FULL_PART)
@@ -95,16 +95,11 @@ class Saver:
                     "replaced. Its archives are kept"
                 )
 
-    @contextmanager
-    def attempt(self) -> Iterator[None]:
-        """Let the metrics show it if the block raises AdminError."""
+    def attempt(self, work: str = ARCHIVE) -> AbstractContextManager[None]:
+        """Begin a new attempt; the metrics show it if the block raises AdminError."""
         self._began = time.monotonic()
-        self.is_failing = False
-        try:
-            yield
-        except AdminError:
-            self._fail()
-            raise
+        self.failed -= {ARCHIVE, work}
+        return self._noting_failure(work)
 
     def publish(self, part: Path, base: int | None, revision: int, *, verdict: LineageVerdict = SAME) -> None:
         """Name an archive that was read back; `finish` does the rest. Raise AdminError."""
@@ -121,26 +116,20 @@ class Saver:
         if self._unfinished is None:
             return
         newest, self._unfinished = self._unfinished, None
-        try:
-            with reported(self.folder.path):
-                if not self._after_save.advance(wait=wait):
-                    self._unfinished = newest
-                    return
-            self.is_after_save_failing = False
-        except AdminError:
-            self.is_after_save_failing = True
-            # One old archive that the program always refuses must not fill the disk with all later ones.
+        with self._noting_failure(ARCHIVE):
             try:
+                with reported(self.folder.path):
+                    if not self._after_save.advance(wait=wait):
+                        self._unfinished = newest
+                        return
+                self.failed.discard(AFTER_SAVE)
+            except AdminError:
+                self.failed.add(AFTER_SAVE)
+                # One old archive that the program always refuses must not fill the disk with all later ones.
                 if not is_pending(newest):
-                    self._remove_outdated()
-            finally:
-                self._fail()
-            raise
-        try:
-            self._remove_outdated()
-        except AdminError:
-            self._fail()
-            raise
+                    self.folder.remove_outdated(self.settings.retention, self.log)
+                raise
+            self.folder.remove_outdated(self.settings.retention, self.log)
         self._write_metrics()
 
     def poll(self) -> None:
@@ -189,22 +178,23 @@ class Saver:
                 return
         raise failure
 
-    def _remove_outdated(self) -> None:
-        for outdated in self.folder.remove_outdated(self.settings.retention):
-            self.log.info(f"Removed {outdated.path}")
-
-    def _fail(self) -> None:
-        self.is_failing = True
-        with self.tolerated():  # The first failure is the one to report.
-            self._write_metrics()
+    @contextmanager
+    def _noting_failure(self, work: str) -> Iterator[None]:
+        try:
+            yield
+        except AdminError:
+            self.failed.add(work)
+            with self.tolerated():  # The first failure is the one to report.
+                self._write_metrics()
+            raise
 
     def _write_metrics(self) -> None:
-        has_failed = self.is_failing or self.is_full_failing or self.is_after_save_failing
-        attempt = Attempt(time.time(), time.monotonic() - self._began, not has_failed)
+        histories, seconds = self.folder.histories(), time.monotonic() - self._began
         try:
-            write_metrics(self._metrics, format_metrics(attempt, self.folder.histories()))
+            text = format_metrics(histories, now=time.time(), seconds=seconds, is_successful=not self.failed)
+            replace_text(self._metrics, text, METRICS_MODE)
         except OSError as error:
-            raise FileError(f"cannot write {self._metrics}: {(error.strerror or '').lower()}") from None
+            raise FileError(f"cannot write {self._metrics}: {reason_of(error)}") from None
 
 
 def seconds_until_due(archives: Sequence[Archive], every: float, now: float) -> float:

@@ -12,13 +12,13 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import ClientAccess, ClusterAccess
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding, check_is_complete
-from etcdkit.admin.doctor.facts import ClusterFacts, EtcdctlFlags
+from etcdkit.admin.doctor.facts import ClusterFacts
 from etcdkit.admin.doctor.survey import Survey
 from etcdkit.base.key_text import safe_text
 
@@ -38,19 +38,17 @@ def diagnose(client: Client, *, skip: Collection[str] = ()) -> Diagnosis:
     """Run all checks but those in `skip`. Raise AdminError if the endpoints refuse the user, or are no voters."""
     given = client.options
     flags = {"cacert": given.ca, "cert": given.cert, "key": given.key or given.cert}
-    flags |= {
-        "user": given.user.decode(errors="surrogateescape"),
-        "insecure-skip-tls-verify": "true" * given.is_insecure,
-    }
+    flags["user"] = given.user.decode(errors="surrogateescape")
+    flags["insecure-skip-tls-verify"] = "true" * given.is_insecure
     names = skip.split(",") if skip and isinstance(skip, str) else skip
-    return examine(ClientAccess(client), EtcdctlFlags(flags, set(os.environ)), names)
+    return examine(ClientAccess(client), flags, names)
 
 
-def examine(access: ClusterAccess, flags: EtcdctlFlags, skip: Collection[str]) -> Diagnosis:
+def examine(access: ClusterAccess, flags: Mapping[str, str], skip: Collection[str]) -> Diagnosis:
     if unknown := [name for name in skip if name not in CHECKS]:
         raise ValueError(f"there is no check {unknown[0]!r}; the checks are {', '.join(CHECKS)}")
     checks = [name for name in CHECKS if name not in skip]
-    facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, checks=checks)
+    facts = ClusterFacts(now=time.time(), endpoints=access.endpoints, flags=flags, variables=os.environ, checks=checks)
     asyncio.run(Survey(access, facts).run())
     found = [replace(finding, check=name) for name in checks for finding in CHECKS[name](facts)]
     found += [replace(finding, check=NOT_CHECKED) for finding in check_is_complete(facts, found)]

@@ -13,20 +13,10 @@ from etcdkit.base.ids import format_id
 from etcdkit.pb import rpc_pb2 as rpc
 
 _PLAIN_NAME: Final = re.compile(r"[\w.:/@-]+", re.ASCII)
-
-
 # The checks that need more than the status of a member.
 METRIC_CHECKS: Final = ("quota", "space", "disk", "history", "syncs", "leader-changes", "clocks", "certificates")
 # What a member has counted since its start is recent, if it has started within this time.
 RECENT_SECONDS: Final = 3600
-
-
-class EtcdctlFlags(NamedTuple):
-    """The flags with which etcdctl reaches the cluster, without endpoints and secrets. Empty ones are left out."""
-
-    values: Mapping[str, str]
-    # The names of the variables that the operator's shell has. etcdctl refuses a flag beside its variable.
-    variables: Collection[str] = ()
 
 
 class Hash(NamedTuple):
@@ -101,7 +91,8 @@ class MemberFacts:
 class ClusterFacts:
     now: float  # Unix seconds
     endpoints: list[str]  # the given ones
-    flags: EtcdctlFlags
+    flags: Mapping[str, str]  # with which etcdctl reaches the cluster, without endpoints and secrets
+    variables: Collection[str] = ()  # of the operator's shell: etcdctl refuses a flag beside its variable
     checks: list[str]  # those that are not skipped
     cluster_id: int = 0
     members: list[MemberFacts] = field(default_factory=list)
@@ -123,13 +114,13 @@ class ClusterFacts:
     def etcdctl(self, *endpoints: str, timeout: str = "", user: str = "") -> str:
         """Return the beginning of a command for this cluster; by default for the voters that work."""
         chosen = endpoints or [each.endpoint for each in self.voters if each.works] or self.endpoints
-        values = {"endpoints": ",".join(chosen), **self.flags.values, "command-timeout": timeout}
+        values = {"endpoints": ",".join(chosen), **self.flags, "command-timeout": timeout}
         values |= {"user": user} if user else {}
         words = ["etcdctl"]
         for name, value in values.items():
             if value:
                 text = shlex.quote(os.path.abspath(value) if name in ("cacert", "cert", "key") else value)
-                if (variable := f"ETCDCTL_{name.upper().replace('-', '_')}") in self.flags.variables:
+                if (variable := f"ETCDCTL_{name.upper().replace('-', '_')}") in self.variables:
                     words.insert(0, f"{variable}={text}")
                 else:
                     words.append(f"--{name}={text}")

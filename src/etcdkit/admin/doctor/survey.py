@@ -28,6 +28,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 ResponseT = TypeVar("ResponseT")
 Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.AuthStatusResponse
+AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 # So many requests go through the log of each voter, so that an idle one has recent syncs, too.
@@ -120,7 +121,7 @@ class Survey:
 
     def _read_own_certificates(self) -> None:
         for flag in ("cert", "cacert"):
-            path = Path(self._facts.flags.values.get(flag, ""))
+            path = Path(self._facts.flags.get(flag, ""))
             # A bundle, such as the system's, may have expired CAs. If a member has answered, it needs none of them.
             after = self._facts.now if flag == "cacert" and self._facts.members else -inf
             if path.is_file() and (expiry := find_first_expiry(path.read_bytes(), after=after)) is not None:
@@ -166,11 +167,17 @@ class Survey:
             return str(found)
         if found.header.cluster_id != self._facts.cluster_id:
             return f"cluster {format_id(found.header.cluster_id)} answers there"
-        return (
-            ""
-            if found.header.member_id == each.member.ID
-            else f"member {format_id(found.header.member_id)} answers there"
-        )
+        if found.header.member_id != each.member.ID:
+            return f"member {format_id(found.header.member_id)} answers there"
+        return ""
+
+    async def _ask(self, each: MemberFacts, call: Awaitable[AnswerT], what: str, *checks: str) -> AnswerT | None:
+        """Return the member's answer, or note that the checks lack it."""
+        found = await _attempt(call)
+        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
+            self._facts.note_unchecked(f"{what} of {each.name}: {failure}", *checks)
+            return None
+        return found
 
     async def _read_metrics(self, each: MemberFacts) -> None:
         seconds = self._access.command_seconds
@@ -228,17 +235,15 @@ class Survey:
         asked = [each for each, is_read in zip(asked, has_answered, strict=True) if is_read]
         if not _are_comparable(asked):
             revision = min(each.status.header.revision for each in asked if each.status is not None)
-            if all(await asyncio.gather(*(self._read_hash(each, revision) for each in asked))) and not _are_comparable(
-                asked
-            ):
+            has_answered = await asyncio.gather(*(self._read_hash(each, revision) for each in asked))
+            if all(has_answered) and not _are_comparable(asked):
                 self._facts.note_unchecked("some hashes: the members are not at the same compaction", "hashes")
 
     async def _read_hash(self, each: MemberFacts, revision: int) -> bool:
         """Return whether the member has answered."""
         assert each.status is not None
-        found = await _attempt(self._client(each.endpoint).maintenance.hash_kv(revision))
-        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
-            self._facts.note_unchecked(f"the hash of {each.name}: {failure}", "hashes")
+        found = await self._ask(each, self._client(each.endpoint).maintenance.hash_kv(revision), "the hash", "hashes")
+        if found is None:
             return False
         # The header of etcd 3.5 may be newer than its hash, unless nothing was written meanwhile.
         unchanged = found.header.revision if found.header.revision == each.status.header.revision else 0
@@ -254,18 +259,13 @@ class Survey:
             await asyncio.gather(*(self._read_auth_state(each) for each in asked if each.auth_states))
 
     async def _read_auth_state(self, each: MemberFacts) -> None:
-        found = await _attempt(self._client(each.endpoint).call(method.AUTH_STATUS, rpc.AuthStatusRequest()))
-        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
-            self._facts.note_unchecked(f"the users of {each.name}: {failure}", "hashes")
-        else:
+        call = self._client(each.endpoint).call(method.AUTH_STATUS, rpc.AuthStatusRequest())
+        if found := await self._ask(each, call, "the users", "hashes"):
             each.auth_states.append((found.authRevision, found.enabled))
 
     async def _read_later_status(self, each: MemberFacts) -> None:
-        found = await _attempt(self._client(each.endpoint).maintenance.status())
-        if (failure := self._describe_failure(each, found)) or isinstance(found, EtcdError):
-            self._facts.note_unchecked(f"the second status of {each.name}: {failure}", "agreement", "lag", "hashes")
-        else:
-            each.later_status = found
+        call = self._client(each.endpoint).maintenance.status()
+        each.later_status = await self._ask(each, call, "the second status", "agreement", "lag", "hashes")
 
     async def _commit(self, each: MemberFacts) -> None:
         """Ask for the alarms. That request is an entry of the log, which the member must apply, as it does a put."""

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Final
 
 from etcdkit.admin.access import AdminLog
 from etcdkit.base.key_text import safe_text
+from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line, log_line
 
 _FAILED: Final = "failed to receive from snapshot stream; closing"
@@ -31,25 +32,22 @@ _RESTORE_CALLERS: Final = {
 
 
 class PrintedLog(AdminLog):
-    def __init__(self, print_error: Callable[[str], None]) -> None:
-        self._print_error = print_error
-
     def info(self, text: str) -> None:
         print(safe_text(text), flush=True)
 
     def warn(self, text: str) -> None:
-        self._print_error(f"Warning: {safe_text(text)}\n")
+        print_error(f"Warning: {safe_text(text)}\n")
 
     def error(self, text: str) -> None:
-        self._print_error(f"Error: {safe_text(text)}\n")
+        print_error(f"Error: {safe_text(text)}\n")
 
     def rescued(self, report: str) -> None:
-        self._print_error(report)
+        print_error(report)
 
     def step(self, message: str, fields: Mapping[str, object]) -> None:
         if message in _RESTORE_CALLERS:
-            self._print_error(console_line("info", message, caller=_RESTORE_CALLERS[message], fields=fields))
+            print_error(console_line("info", message, caller=_RESTORE_CALLERS[message], fields=fields))
             return
         caller, level = _DOWNLOAD_CALLERS[message], "warn" if message == _FAILED else "info"
         logger = "client" if caller.startswith("v3/") else ""
-        self._print_error(log_line(level, message, caller=caller, logger=logger, fields=fields))
+        print_error(log_line(level, message, caller=caller, logger=logger, fields=fields))

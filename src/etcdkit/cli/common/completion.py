@@ -61,7 +61,7 @@ def find_choices(root: Command, inherited_flags: InheritedFlags, words: Sequence
         return [], FILE_NAMES
     if typed.startswith("-"):
         return _flag_choices(typed, flags, given, command)
-    if command.module == "help":
+    if command.module.endswith(".help"):
         return _matching(typed, _explained(root, root_flags, given.arguments)), NO_FILE_NAMES
     offered = [] if given.arguments else _word_choices(command)
     choices = _matching(typed, offered) + _flag_names(typed, flags, given, command.required)
@@ -78,9 +78,7 @@ def _matching(typed: str, offered: Choices) -> Choices:
 
 def _word_choices(command: Command) -> Choices:
     children = sorted(command.children, key=lambda child: child.name)
-    return [(child.name, child.summary) for child in children if not child.deprecated] or [
-        (word, "") for word in command.choices
-    ]
+    return [(child.name, child.summary) for child in children] or [(word, "") for word in command.choices]
 
 
 def _explained(root: Command, root_flags: FlagSet, words: Sequence[str]) -> Choices:

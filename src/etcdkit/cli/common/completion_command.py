@@ -31,7 +31,7 @@ def completion_command(program: str) -> Command:
         f"[{'|'.join(SHELLS)}]",
         "Prints a script that completes command lines",
         details=_DETAILS.replace("PROGRAM", program),
-        module="completion",
+        module="common.completion_scripts",
         choices=SHELLS,
         shows_flags=False,
     )

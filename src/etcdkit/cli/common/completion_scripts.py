@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdkit.cli.common.completion_command import SHELLS
 from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.session import CommandSession
 
 # The words are those of the line up to the cursor: bash's own list splits them at = and :. It offers file names if
 # there are no choices. macOS has bash 3, without compopt.
@@ -68,6 +69,10 @@ _POWERSHELL: Final = r"""Register-ArgumentCompleter -Native -CommandName PROGRAM
 """
 
 _SCRIPTS: Final = {"bash": _BASH, "zsh": _ZSH, "fish": _FISH, "powershell": _POWERSHELL}
+
+
+def run(session: CommandSession) -> None:
+    print(script_for(session.program, session.words), end="")
 
 
 def script_for(program: str, words: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.admin.errors import AdminError, ClusterRefused, DownloadError, FileError, InvalidDatabase
+from etcdkit.base.invariant import StorageError
 
 OK: Final = 0
 ERROR: Final = 1
@@ -20,7 +21,12 @@ BAD_ARGS: Final = 128
 # That of etcd's own tool if it cannot open a database: it panics.
 PANICKED: Final = 2
 
-_CODES: Final = {ClusterRefused: BAD_CONNECTION, DownloadError: INTERRUPTED, FileError: IO, InvalidDatabase: PANICKED}
+_CODES: Final[dict[type, int]] = {
+    ClusterRefused: BAD_CONNECTION,
+    DownloadError: INTERRUPTED,
+    FileError: IO,
+    InvalidDatabase: PANICKED,
+}
 
 
 class Exit(AdminError):
@@ -35,7 +41,7 @@ class Exit(AdminError):
         self.text = text
 
 
-def exit_of(error: AdminError) -> Exit:
+def exit_of(error: AdminError | StorageError) -> Exit:
     """The text may have URLs and errors of a cluster, which must not steer the terminal."""
     if isinstance(error, Exit):
         return error

@@ -137,6 +137,9 @@ class ParsedFlags:
     def seconds(self, name: str) -> float:
         return self.integer(name) / 1e9
 
+    def setting(self, name: str) -> FlagValue | float:
+        return self.seconds(name) if self._flags.by_name[name].kind == DURATION else self.value(name)
+
     def strings(self, name: str) -> list[str]:
         value = self.value(name)
         assert isinstance(value, list)

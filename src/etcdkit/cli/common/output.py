@@ -37,6 +37,13 @@ def die_of_closed_output() -> None:
     sys.stdout, sys.stderr = _dying(sys.stdout), _dying(sys.stderr)
 
 
+def print_error(text: str) -> None:
+    """Write to standard error, after flushing standard output."""
+    sys.stdout.flush()
+    sys.stderr.buffer.write(os.fsencode(text))
+    sys.stderr.flush()
+
+
 def _dying(stream: TextIO | None) -> TextIO:
     if stream is None:  # The shell closed it: `etcdctl ... >&-`.
         return open(os.devnull, "w")  # noqa: SIM115

@@ -11,16 +11,21 @@ Rules
 from __future__ import annotations
 
 from collections.abc import Sequence
+from importlib import import_module
 from typing import Final
 
+from etcdkit.admin.errors import AdminError
+from etcdkit.base.invariant import StorageError
+from etcdkit.cli.common.exits import exit_of
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagSet
+from etcdkit.cli.common.session import CommandSession
 
 # The maximum number of wrong letters for a suggested name.
 SUGGESTION_DISTANCE_MAX: Final = 2
 
 
 class Command:
-    """A command, or a group of them. `module` names the file in `command` that runs it."""
+    """A command, or a group of them. `module` names the file that runs it: in `command`, or with dots in `cli`."""
 
     __slots__ = (
         "name",
@@ -71,6 +76,16 @@ class Command:
         self.choices = choices  # if it takes one of a few words
         self.argument_count = argument_count  # etcdutl: another number is refused, with the usage
         self.is_addition = is_addition  # etcd lacks it, so it takes no abbreviation away: `us` means `user`
+
+    def run(self, session: CommandSession) -> None:
+        """Import its function, and call it. Raise Exit for every failure."""
+        if self.deprecated:
+            session.print_error(f"Deprecated: {self.deprecated}\n\n")
+        module = self.module if "." in self.module else f"{session.program}.command.{self.module}"
+        try:
+            getattr(import_module(f"etcdkit.cli.{module}"), self.function)(session)
+        except (AdminError, StorageError) as error:
+            raise exit_of(error) from None
 
     def find_child(self, word: str) -> Command | None:
         """Return the child called `word`, or the only one whose name begins with it."""

@@ -9,9 +9,9 @@ import time
 from typing import Any, Final
 
 from etcdkit.base.go_text import hex_bytes, human_bytes, quote
-from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.cli.common.printer.choice import FORMATS
+from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.common.printer.table import table_lines
 from etcdkit.client.usage.tally import UsageReport, UsageRow, UsageTally
 
@@ -28,11 +28,7 @@ def make_tally(flags: ParsedFlags, prefix: bytes) -> UsageTally:
         raise Exit(BAD_ARGS, "--limit must not be negative")
     if not delimiter:
         raise Exit(BAD_ARGS, "--delimiter must not be empty")
-    format_ = flags.string("write-out")
-    if format_ not in FORMATS:
-        raise Exit(BAD_FEATURE, "unsupported output format")
-    if format_ not in ("simple", "table", "json"):
-        raise Exit(BAD_FEATURE, f"{format_} not supported as output format")
+    check_format(flags.string("write-out"), ("simple", "table", "json"))
     return UsageTally(prefix, depth=depth, delimiter=delimiter, rows_max=limit or sys.maxsize)
 
 

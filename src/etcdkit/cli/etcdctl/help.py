@@ -10,11 +10,23 @@ from typing import Final
 
 from etcdkit.base.version import CLUSTER_VERSION, VERSION
 from etcdkit.cli.common.flags import BOOL, STRING, STRINGS, CommandFlag
-from etcdkit.cli.common.tree import Command
-from etcdkit.cli.etcdctl.table import ROOT, flags_of, inherited_flags, own_flags
+from etcdkit.cli.common.session import CommandSession
+from etcdkit.cli.common.tree import Command, UnknownCommand, find
+from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags, own_flags
 
 API_VERSION: Final = CLUSTER_VERSION.rpartition(".")[0]
 TAB_COLUMNS: Final = 8
+
+
+def run(session: CommandSession) -> None:
+    """The command `help`."""
+    try:
+        path = find(ROOT, ROOT_FLAGS, session.words).path
+    except UnknownCommand:
+        shown = " ".join(f"`{word}`" for word in session.words)
+        session.print_error(f"Unknown help topic [{shown}]\n")
+        path = [ROOT]
+    print(usage_text(path), end="")
 
 
 def usage_text(path: list[Command]) -> str:

@@ -12,23 +12,17 @@ from __future__ import annotations
 
 import os
 import sys
-from importlib import import_module
-from typing import Final, NoReturn, Protocol, cast
+from typing import Final, NoReturn
 
-from etcdkit.admin.errors import AdminError
 from etcdkit.base.errors import EtcdError
-from etcdkit.cli.common.exits import ERROR, OK, Exit, exit_of
+from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet
-from etcdkit.cli.common.output import die_of_closed_output
+from etcdkit.cli.common.output import die_of_closed_output, print_error
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
 
 API_VARIABLE: Final = "ETCDCTL_API"
-
-
-class _Runner(Protocol):
-    def __call__(self, session: Session) -> None: ...
 
 
 def main() -> int:
@@ -42,12 +36,12 @@ def main() -> int:
     except ModuleNotFoundError as error:
         from etcdkit.cli.programs import advice_for
 
-        _print_error(f"Error: {advice_for(error)}\n")
+        print_error(f"Error: {advice_for(error)}\n")
         return ERROR
     except Exception as error:
         if "--debug" in sys.argv:
             raise
-        _print_error(f"Error: {describe(error)}\n")
+        print_error(f"Error: {describe(error)}\n")
         _end(ERROR)
 
 
@@ -72,14 +66,13 @@ def _run_api(api: str) -> int:
 
         _end(run_api_2(sys.argv[1:], os.environ))
     if api not in ("", "3"):
-        _print_error(f"unsupported API version: {api}\n")
+        print_error(f"unsupported API version: {api}\n")
         return ERROR
     try:
         code = run(sys.argv[1:])
     except Exit as exit_:
-        sys.stdout.flush()
         if exit_.text is not None:
-            _print_error(f"Error: {exit_.text}\n")
+            print_error(f"Error: {exit_.text}\n")
         code = exit_.code
     _end(code)
 
@@ -101,25 +94,20 @@ def run(words: list[str]) -> int:
     try:
         found = find(ROOT, ROOT_FLAGS, words)
     except UnknownCommand as error:
-        _print_error(f"Error: {error}\nRun 'etcdctl --help' for usage.\n")
+        print_error(f"Error: {error}\nRun 'etcdctl --help' for usage.\n")
         raise Exit(ERROR, f"{error}{_api_2_hint(error.word)}") from None
     try:
         flags = FlagSet(flags_of(found.path)).parse(found.words)
     except FlagError as error:
-        _print_error(f"Error: {error}\n")
+        print_error(f"Error: {error}\n")
         _print_usage(found.path)
-        _print_error("\n")
+        print_error("\n")
         raise Exit(ERROR, str(error)) from None
     command = found.command
     if flags.boolean("help") or not command.module:
         _print_usage(found.path)
         return OK
-    module = import_module(f"etcdkit.cli.etcdctl.command.{command.module}")
-    runner = cast(_Runner, getattr(module, command.function))
-    try:
-        runner(Session(flags, os.environ))
-    except AdminError as error:
-        raise exit_of(error) from None
+    command.run(Session(flags, os.environ))
     return OK
 
 
@@ -137,12 +125,6 @@ def _print_usage(path: list[Command]) -> None:
 
     sys.stdout.write(usage_text(path))
     sys.stdout.flush()
-
-
-def _print_error(text: str) -> None:
-    sys.stdout.flush()
-    sys.stderr.buffer.write(os.fsencode(text))
-    sys.stderr.flush()
 
 
 def _die_of_an_interrupt() -> None:

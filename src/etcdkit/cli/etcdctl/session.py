@@ -8,15 +8,15 @@ ends, because one of them would silently be ignored. Unknown variables cause a w
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Mapping, MutableMapping
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import GoError
 from etcdkit.cli.common.behave_as import BEHAVE_AS_VARIABLE, read_behavior
-from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_CONNECTION, ERROR, Exit
 from etcdkit.cli.common.flags import INT, ParsedFlags
+from etcdkit.cli.common.session import CommandSession
 from etcdkit.cli.etcdctl.table import GLOBAL_FLAGS
 
 if TYPE_CHECKING:
@@ -42,13 +42,14 @@ def variable_of(flag_name: str) -> str:
     return VARIABLE_PREFIX + flag_name.upper().replace("-", "_")
 
 
-class Session:
+class Session(CommandSession):
     """The session of one command. Invariant: `settle` is called before any value is read that a variable may set."""
 
+    program = "etcdctl"
+
     def __init__(self, flags: ParsedFlags, environment: Mapping[str, str]) -> None:
-        self.flags = flags
+        super().__init__(flags, read_behavior(environment))
         self.environment = environment
-        self.behavior = read_behavior(environment)
         # Variables with the same prefix that the command reads itself.
         self.own_variables: tuple[str, ...] = ()
         self._settled = False
@@ -58,22 +59,8 @@ class Session:
         self._ssl_contexts: dict[str, ssl.SSLContext | None] = {}  # by the beginning of the names of their flags
 
     @property
-    def arguments(self) -> list[bytes]:
-        """The command's arguments as the original bytes."""
-        return [os.fsencode(argument) for argument in self.flags.arguments]
-
-    @property
-    def words(self) -> list[str]:
-        """The command's arguments as text (invalid UTF-8 as surrogates)."""
-        return self.flags.arguments
-
-    @property
     def hex(self) -> bool:
         return self.flags.boolean("hex")
-
-    @property
-    def format(self) -> str:
-        return self.flags.string("write-out")
 
     @property
     def command_seconds(self) -> float:
@@ -187,22 +174,10 @@ class Session:
         return client_context(cert=cert, key=key, authority=authority, verify=verify)
 
     def printer(self) -> Printer:
-        """Return the printer for the selected format."""
         if self._printer is None:
             self.settle()
-            from etcdkit.cli.common.printer.choice import FORMATS, make_printer
-
-            if self.format not in FORMATS:
-                raise Exit(BAD_FEATURE, "unsupported output format")
-
-            self._printer = make_printer(self.format, sys.stdout.buffer, hex_wanted=self.hex, behavior=self.behavior)
+            self._printer = super().printer()
         return self._printer
-
-    def print_error(self, text: str) -> None:
-        """Write to standard error, after flushing standard output."""
-        sys.stdout.flush()
-        sys.stderr.buffer.write(os.fsencode(text))
-        sys.stderr.flush()
 
     # ---- helpers
 

@@ -275,7 +275,7 @@ ROOT: Final = Command(
             flags=WATCH_FLAGS,
             module="watch",
         ),
-        Command("version", "", "Prints the version", module="version"),
+        Command("version", "", "Prints the version", module="common.version"),
         LEASE,
         MEMBER,
         SNAPSHOT,
@@ -334,7 +334,9 @@ ROOT: Final = Command(
             module="top",
             is_addition=True,
         ),
-        Command("help", "[command]", "Explains a command", details="etcdctl help [path to command]", module="help"),
+        Command(
+            "help", "[command]", "Explains a command", details="etcdctl help [path to command]", module="etcdctl.help"
+        ),
     ),
 )
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 
 from etcdkit.admin.advice import check_not_left_behind
-from etcdkit.cli.common.exits import ERROR, PANICKED, Exit
+from etcdkit.admin.errors import file_errors, reason_of
+from etcdkit.cli.common.exits import PANICKED, Exit
 from etcdkit.cli.common.lock_wait import wait_unlocked
 
 
@@ -14,22 +16,20 @@ def wait_closed(path: str, seconds_max: float | None) -> None:
     if seconds_max is None:
         return
     places = (os.path.join(path, "member", "store", "lock"), os.path.join(path, "member", "snap", "db"), path)
+    for lock in filter(os.path.isfile, places):
+        wait_for_lock(lock, seconds_max)
+
+
+def wait_for_lock(lock: str, seconds_max: float, on_wait: Callable[[], None] = lambda: None) -> None:
     try:
-        for lock in filter(os.path.isfile, places):
-            wait_unlocked(lock, on_wait=lambda: None, seconds_max=seconds_max)
+        wait_unlocked(lock, on_wait=on_wait, seconds_max=seconds_max)
     except OSError as error:
-        raise open_failure(error) from None
-
-
-def open_failure(error: OSError) -> Exit:
-    reason = f"open {error.filename}: {error.strerror.lower()}" if error.strerror else str(error)
-    return Exit(PANICKED, f"failed to open database: {reason}")
+        reason = f"open {error.filename}: {reason_of(error)}" if error.strerror else str(error)
+        raise Exit(PANICKED, f"failed to open database: {reason}") from None
 
 
 def check_exists(path: str) -> None:
-    """End the program if there is nothing at `path`."""
+    """Raise AdminError if there is nothing at `path`."""
     check_not_left_behind(path)
-    try:
+    with file_errors(path, "stat"):
         os.stat(path)
-    except OSError as error:
-        raise Exit(ERROR, f"stat {path}: {(error.strerror or '').lower()}") from None

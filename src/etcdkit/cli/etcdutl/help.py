@@ -6,10 +6,22 @@ from collections.abc import Iterable
 from typing import Final
 
 from etcdkit.cli.common.flag_usage import flag_lines
-from etcdkit.cli.common.tree import Command
-from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, own_flags
+from etcdkit.cli.common.session import CommandSession
+from etcdkit.cli.common.tree import Command, UnknownCommand, find
+from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, ROOT, ROOT_FLAGS, own_flags
 
 NAME_COLUMNS_MIN: Final = 11
+
+
+def run(session: CommandSession) -> None:
+    """The command `help`."""
+    try:
+        path = find(ROOT, ROOT_FLAGS, session.words).path
+    except UnknownCommand:
+        shown = " ".join(f"`{word}`" for word in session.words)
+        session.print_error(f"Unknown help topic [{shown}]\n{usage_text([ROOT])}")
+        return
+    print(usage_text(path), end="")
 
 
 def usage_text(path: list[Command]) -> str:
@@ -31,6 +43,6 @@ def usage_text(path: list[Command]) -> str:
 
 
 def _command_lines(command: Command) -> Iterable[str]:
-    shown = sorted((child for child in command.children if not child.deprecated), key=lambda child: child.name)
+    shown = sorted(command.children, key=lambda child: child.name)
     columns = max(NAME_COLUMNS_MIN, *(len(child.name) for child in command.children))
     return (f"  {child.name:<{columns}} {child.summary}" for child in shown)

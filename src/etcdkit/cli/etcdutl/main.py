@@ -8,21 +8,14 @@ from __future__ import annotations
 
 import os
 import sys
-from importlib import import_module
-from typing import Protocol, cast
 
-from etcdkit.admin.errors import AdminError
 from etcdkit.cli.common.behave_as import read_behavior
-from etcdkit.cli.common.exits import ERROR, OK, Exit, exit_of
+from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet, ParsedFlags
-from etcdkit.cli.common.output import die_of_closed_output
+from etcdkit.cli.common.output import die_of_closed_output, print_error
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.cli.etcdutl.table import GLOBAL_FLAGS, ROOT, ROOT_FLAGS, flags_of
-
-
-class _Runner(Protocol):
-    def __call__(self, session: OfflineSession) -> None: ...
 
 
 def main() -> int:
@@ -51,8 +44,6 @@ def run(words: list[str]) -> int:
         print_error(f"Error: {error}\nRun 'etcdutl --help' for usage.\n")
         raise Exit(ERROR, str(error)) from None
     command = found.command
-    if command.deprecated:
-        print_error(f'Command "{command.name}" is deprecated, {command.deprecated}\n')
     try:
         flags = FlagSet(flags_of(found.path)).parse(found.words)
         if flags.boolean("help") or not command.module:
@@ -63,12 +54,7 @@ def run(words: list[str]) -> int:
     except FlagError as error:
         print_error(f"Error: {error}\n{_usage(found.path)}\n")
         raise Exit(ERROR, str(error)) from None
-    module = import_module(f"etcdkit.cli.etcdutl.command.{command.module}")
-    runner = cast(_Runner, getattr(module, command.function))
-    try:
-        runner(OfflineSession(flags, read_behavior(os.environ)))
-    except AdminError as error:
-        raise exit_of(error) from None
+    command.run(OfflineSession(flags, read_behavior(os.environ)))
     return OK
 
 

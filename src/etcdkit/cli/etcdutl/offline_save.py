@@ -8,12 +8,9 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from etcdkit.admin.advice import HOW_TO_SAVE
+from etcdkit.admin.advice import HOW_TO_SAVE, report_of
 from etcdkit.admin.archive.folder import append_digest
-from etcdkit.admin.rescue_report import report_of
-from etcdkit.base.invariant import StorageError
-from etcdkit.cli.common.exits import ERROR, Exit
-from etcdkit.cli.etcdutl.session import print_error
+from etcdkit.cli.common.output import print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store.user_content import has_keys
@@ -22,7 +19,7 @@ from etcdkit.storage.wal import files
 
 
 def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> None:
-    """Write the file, or end the program with an error. The file gets its name when it is complete."""
+    """Write the file, which gets its name when it is complete. Raise OSError or StorageError."""
     part = target.with_name(target.name + ".part")
     try:
         part.unlink(missing_ok=True)
@@ -34,10 +31,5 @@ def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> N
         append_digest(part)
         part.rename(target)
         files.sync_directory(os.fspath(target.absolute().parent))
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
-    except OSError as error:
-        raise Exit(ERROR, f"{error.filename}: {(error.strerror or '').lower()}") from None
     finally:
         part.unlink(missing_ok=True)
-    print(f"Snapshot saved at {target}")

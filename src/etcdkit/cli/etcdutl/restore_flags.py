@@ -9,6 +9,9 @@ from etcdkit.cli.common.flags import BOOL, STRING, UINT, CommandFlag
 APPLY_UNCERTAIN: Final = CommandFlag(
     "apply-uncertain", BOOL, "false", "of a damaged data directory: also apply requests that may have been refused"
 )
+SKIP_HASH_CHECK: Final = CommandFlag(
+    "skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"
+)
 RESTORE_FLAGS: Final = (
     APPLY_UNCERTAIN,
     CommandFlag(
@@ -38,6 +41,6 @@ RESTORE_FLAGS: Final = (
         "mark-compacted", BOOL, "false", "count everything up to the newest revision as compacted; with --bump-revision"
     ),
     CommandFlag("name", STRING, "default", "which of --initial-cluster this member is"),
-    CommandFlag("skip-hash-check", BOOL, "false", "take a file without a hash, as the db of a data directory is"),
+    SKIP_HASH_CHECK,
     CommandFlag("wal-dir", STRING, "", "folder of the log to make, when not in --data-dir"),
 )

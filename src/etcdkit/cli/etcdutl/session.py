@@ -1,31 +1,18 @@
-"""The session of one run of etcdutl: flags, printer and output. It uses no server."""
+"""The session of one run of etcdutl: the flags that its commands share. It uses no server."""
 
 from __future__ import annotations
 
-import os
-import sys
 from math import inf
 from typing import TYPE_CHECKING
 
-from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.cli.common.exits import BAD_FEATURE, Exit
-from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.cli.common.printer.choice import FORMATS, make_printer
+from etcdkit.cli.common.session import CommandSession
 
 if TYPE_CHECKING:
-    from etcdkit.cli.common.printer.base import Printer
+    from etcdkit.server.repair.data_dir import DataDir
 
 
-class OfflineSession:
-    """The session of one command."""
-
-    def __init__(self, flags: ParsedFlags, behavior: Behavior = V3_5) -> None:
-        self.flags = flags
-        self.behavior = behavior
-
-    @property
-    def words(self) -> list[str]:
-        return self.flags.arguments
+class OfflineSession(CommandSession):
+    program = "etcdutl"
 
     @property
     def lock_seconds(self) -> float | None:
@@ -34,16 +21,11 @@ class OfflineSession:
             return self.behavior.lock_timeout_seconds
         return max(self.flags.seconds("timeout"), 0.0) or inf
 
-    def printer(self) -> Printer:
-        """Return the printer for the selected format."""
-        name = self.flags.string("write-out")
-        if name not in FORMATS:
-            raise Exit(BAD_FEATURE, "unsupported output format")
-        return make_printer(name, sys.stdout.buffer, hex_wanted=False, behavior=self.behavior)
+    def data_dir(self) -> DataDir:
+        """Return the member that --data-dir and --wal-dir name."""
+        from pathlib import Path
 
+        from etcdkit.server.repair.data_dir import DataDir
 
-def print_error(text: str) -> None:
-    """Write to standard error, after flushing standard output."""
-    sys.stdout.flush()
-    sys.stderr.buffer.write(os.fsencode(text))
-    sys.stderr.flush()
+        wal_dir = self.flags.string("wal-dir")
+        return DataDir(Path(self.flags.string("data-dir")), Path(wal_dir) if wal_dir else None)

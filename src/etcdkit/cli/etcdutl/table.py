@@ -8,16 +8,63 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.cli.common.completion_command import completion_command
-from etcdkit.cli.common.flags import BOOL, DURATION, STRING, CommandFlag, FlagSet
+from etcdkit.cli.common.flags import BOOL, DURATION, INT, STRING, CommandFlag, FlagSet
 from etcdkit.cli.common.tree import Command
 from etcdkit.cli.common.usage_flags import USAGE_FLAGS
-from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS
-from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS, POINT_FLAGS
-from etcdkit.cli.etcdutl.table_directories import DATA_DIR, DIRECTORY_COMMANDS, WAL_DIR
+from etcdkit.cli.etcdutl.restore_flags import APPLY_UNCERTAIN, RESTORE_FLAGS, SKIP_HASH_CHECK
 
 GLOBAL_FLAGS: Final = (
     CommandFlag("timeout", DURATION, "0s", "how long defrag, hashkv and migrate wait for a lock (0: no limit)"),
     CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
+)
+DATA_DIR: Final = CommandFlag("data-dir", STRING, "", "data directory of the stopped member")
+WAL_DIR: Final = CommandFlag("wal-dir", STRING, "", "folder of its log, when not in --data-dir")
+REVISION_FLAG: Final = CommandFlag("revision", INT, "0", "as of this revision (0: the last one)")
+
+# Flags of `restore` whose argument is a folder of archives.
+POINT_FLAGS: Final = (
+    CommandFlag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
+    CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision (0: the last one)"),
+    CommandFlag("history", INT, "0", "from a folder of archives: this history, as `snapshot ls` numbers them"),
+)
+
+# Our own: they look into archives.
+ARCHIVE_COMMANDS: Final = (
+    Command(
+        "verify",
+        "<filename>...",
+        "Reads all of a snapshot: hash, pages, revisions, leases, users, roles",
+        flags=(SKIP_HASH_CHECK,),
+        module="archive",
+        function="run_verify",
+    ),
+    Command(
+        "ls",
+        "<filename> [prefix]",
+        "Lists the keys in a snapshot, or the histories in a folder of archives",
+        flags=(
+            REVISION_FLAG,
+            CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
+        ),
+        module="archive",
+        function="run_list",
+    ),
+    Command(
+        "get",
+        "<filename> <key>",
+        "Prints a value in a snapshot, those of Kubernetes as text",
+        flags=(REVISION_FLAG, CommandFlag("raw", BOOL, "false", "print the value as it is stored")),
+        module="archive",
+        function="run_get",
+    ),
+    Command(
+        "diff",
+        "<old filename> <new filename> [prefix]",
+        "Lists the keys that differ between two snapshots: + new, - deleted, ~ other value",
+        flags=(CommandFlag("values", BOOL, "false", "print the differences of the values, too"),),
+        module="archive",
+        function="run_diff",
+    ),
 )
 
 SNAPSHOT: Final = Command(
@@ -60,6 +107,67 @@ SNAPSHOT: Final = Command(
     ),
 )
 
+DIRECTORY_COMMANDS: Final = (
+    Command(
+        "backup",
+        "",
+        "[legacy] Copies the data directory of a stopped member",
+        flags=(
+            DATA_DIR,
+            WAL_DIR,
+            CommandFlag("backup-dir", STRING, "", "data directory to make"),
+            CommandFlag("backup-wal-dir", STRING, "", "folder of the new log, when not in --backup-dir"),
+            CommandFlag("with-v3", BOOL, "true", "copy the keys of the v3 API, too; if false, the member may run"),
+        ),
+        module="backup",
+        required=("data-dir", "backup-dir"),
+    ),
+    Command(
+        "check",
+        "",
+        "Checks a stopped member before an upgrade",
+        children=(
+            Command(
+                "v2store",
+                "",
+                "Searches for content of the v2 API, which etcd 3.6 refuses",
+                flags=(DATA_DIR, WAL_DIR),
+                module="check",
+                function="run_v2store",
+                required=("data-dir",),
+            ),
+        ),
+    ),
+    Command(
+        "export-data-dir",
+        "<new directory>",
+        "Makes a data directory for Go's etcd from that of a stopped member",
+        flags=(DATA_DIR, WAL_DIR),
+        module="export_data_dir",
+        required=("data-dir",),
+    ),
+    Command(
+        "hashkv",
+        "<filename>",
+        "Prints the hash of all keys in a snapshot file or a data directory",
+        flags=(CommandFlag("rev", INT, "0", "newest revision to hash; 0: all"),),
+        module="hashkv",
+        argument_count=1,
+    ),
+    Command(
+        "migrate",
+        "",
+        "Makes the database of a stopped member fit for another version of etcd",
+        flags=(
+            DATA_DIR,
+            CommandFlag("target-version", STRING, "", "that version, as X.Y; at least 3.5"),
+            CommandFlag("force", BOOL, "false", "set the version even if the migration fails; not recommended"),
+        ),
+        module="migrate",
+        required=("data-dir", "target-version"),
+    ),
+)
+
 ROOT: Final = Command(
     "etcdutl",
     "",
@@ -75,9 +183,9 @@ ROOT: Final = Command(
         ),
         SNAPSHOT,
         *DIRECTORY_COMMANDS,
-        Command("version", "", "Prints the version", module="version"),
+        Command("version", "", "Prints the version", module="common.version"),
         completion_command("etcdutl"),
-        Command("help", "[command]", "Explains a command", module="help"),
+        Command("help", "[command]", "Explains a command", module="etcdutl.help"),
     ),
 )
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.admin.archive.contents import Contents, NoSuchRevision
+from etcdkit.admin import AdminError
+from etcdkit.admin.archive.contents import Contents
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.unit.admin.archive.archives import delete, put, write_archive
 
@@ -47,5 +48,5 @@ def test_an_entry_has_what_a_list_shows(archive: Path) -> None:
 
 @pytest.mark.parametrize("revision", [2, 7])
 def test_other_revisions_are_refused(revision: int, archive: Path) -> None:
-    with pytest.raises(NoSuchRevision, match="3 to 6"):
+    with pytest.raises(AdminError, match="3 to 6"):
         Contents(archive, revision)

@@ -10,7 +10,7 @@ from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.leases import ENDED_LEASE_SECONDS, encode_ttls
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.pb import lease_pb2
-from etcdkit.storage.bolt.reader import BoltReader, Item
+from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.unit.admin.archive.archives import delete, put, write_archive
 
@@ -29,8 +29,7 @@ def replay(folder: Path, revision: int) -> dict[bytes, list[Item]]:
         Archive(2, 2, 5, write_archive(folder / "2", SECOND, {b"lease": [lease(8, 80)], b"times": []})),
         Archive(3, 5, 7, write_archive(folder / "3", THIRD, {b"times": []})),
     ]
-    with BoltReader(archives[0].path) as base:
-        source = ArchiveReplay(base, archives, revision)
+    with ArchiveReplay(archives, revision) as source:
         return {name: [item for items in source.iterate(name) for item in items] for name in source.bucket_names()}
 
 
@@ -52,8 +51,8 @@ def test_a_revision_may_be_spread_over_pages(tmp_path: Path) -> None:
     many = [(encode_revision(2, number), value) for number in range(900)]
     full = Archive(1, None, 1, write_archive(tmp_path / "1", []))
     increment = Archive(2, 1, 2, write_archive(tmp_path / "2", many))
-    with BoltReader(full.path) as base:
-        assert [item for items in ArchiveReplay(base, [full, increment], 2).iterate(b"key") for item in items] == many
+    with ArchiveReplay([full, increment], 2) as source:
+        assert [item for items in source.iterate(b"key") for item in items] == many
 
 
 # Lease 7 has keys at 2 and 3, and again from 5 on. Lease 8 ends with its key at 6; lease 9 never has one.
@@ -76,8 +75,7 @@ def test_an_id_that_is_granted_again(before, after, revision, expected, guessed,
     history = [put(2, b"a", b"1", lease=8), put(3, b"b", b"1", lease=7)]
     full = Archive(1, None, 3, write_archive(tmp_path / "1", history, leases))
     chain = [full, Archive(2, 3, 6, write_archive(tmp_path / "2", REUSED, after))]
-    with BoltReader(full.path) as base:
-        source = ArchiveReplay(base, chain, revision)
+    with ArchiveReplay(chain, revision) as source:
         list(source.iterate(b"key"))
         assert list(source.iterate(b"lease")) == [[lease(*each) for each in expected.items()]]
     assert source.leases.guessed == guessed

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.admin import AdminError
+from etcdkit.admin.access import DEFAULT_LOG
 from etcdkit.admin.backup.folder import BackupFolder
 from etcdkit.admin.backup.retention import Retention
 
@@ -21,7 +22,9 @@ def test_an_archive_gets_its_name_when_it_is_complete(tmp_path: Path) -> None:
     # Within one millisecond, too, names differ.
     assert [archive.revision for archive in folder.archives()] == [5, 6, 7]
 
-    removed = folder.remove_outdated(Retention(2, 3600))
+    before = folder.archives()
+    folder.remove_outdated(Retention(2, 3600), DEFAULT_LOG)
+    removed = [archive for archive in before if not archive.path.exists()]
 
     assert [archive.revision for archive in removed] == [5]
     assert [archive.revision for archive in folder.archives()] == [6, 7]

@@ -7,7 +7,8 @@ from pathlib import Path
 
 from etcdkit.admin.archive.folder import Archive
 from etcdkit.admin.archive.history import History
-from etcdkit.admin.backup.metrics import Attempt, format_metrics, write_metrics
+from etcdkit.admin.backup.folder import replace_text
+from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics
 
 
 def values_of(text: str) -> dict[str, float]:
@@ -18,7 +19,7 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
     (tmp_path / "new").write_bytes(b"12345")
     archives = [Archive(1000, None, 3, tmp_path / "old"), Archive(2500, None, 7, tmp_path / "new")]
 
-    text = format_metrics(Attempt(9.0, 1.5, False), [History(4, archives)])
+    text = format_metrics([History(4, archives)], now=9.0, seconds=1.5, is_successful=False)
 
     assert values_of(text) == {
         "last_attempt_timestamp_seconds": 9,
@@ -35,8 +36,8 @@ def test_a_failure_leaves_the_figures_of_the_newest_archive(tmp_path: Path) -> N
 
 
 def test_the_file_is_replaced_as_a_whole(tmp_path: Path) -> None:
-    write_metrics(tmp_path / "x.prom", format_metrics(Attempt(1.0, 1.0, False), []))
-    write_metrics(tmp_path / "x.prom", "new\n")
+    replace_text(tmp_path / "x.prom", format_metrics([], now=1.0, seconds=1.0, is_successful=False), METRICS_MODE)
+    replace_text(tmp_path / "x.prom", "new\n", METRICS_MODE)
     assert (tmp_path / "x.prom").read_text() == "new\n"
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
     assert (tmp_path / "x.prom").stat().st_mode & 0o777 == 0o644

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from etcdkit.admin import AdminError
-from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.database_file import check_exists, check_not_left_behind
 
 
@@ -15,7 +14,7 @@ def test_any_other_file_is_fine(tmp_path: Path) -> None:
     (tmp_path / "member/snap").mkdir(parents=True)
     db = tmp_path / "member/snap/db"
     check_not_left_behind(str(db))
-    with pytest.raises(Exit, match="stat .*db: no such file or directory"):
+    with pytest.raises(AdminError, match="stat .*db: no such file or directory"):
         check_exists(str(db))
     db.touch()
     check_exists(str(db))

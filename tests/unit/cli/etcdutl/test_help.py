@@ -16,7 +16,7 @@ LEAF = Command(
         CommandFlag("y", STRING, "", "why"),
     ),
 )
-GROUP = Command("tool", "", "a tool", children=(LEAF, Command("old", "", "moved", deprecated="elsewhere")))
+GROUP = Command("tool", "", "a tool", children=(LEAF,))
 
 
 def test_a_command_shows_its_flags_aligned_with_their_defaults() -> None:
@@ -31,7 +31,6 @@ def test_a_command_shows_its_flags_aligned_with_their_defaults() -> None:
     ]
 
 
-def test_a_group_shows_its_commands_but_not_those_that_moved() -> None:
+def test_a_group_shows_its_commands() -> None:
     text = usage_text([GROUP])
     assert "  leaf        does it\n" in text
-    assert "moved" not in text

@@ -35,7 +35,7 @@ def test_a_command_that_moved_says_where(capfd: pytest.CaptureFixture[str]) -> N
 
 
 def test_a_start_brings_in_only_what_it_needs() -> None:
-    code = "import sys, etcdkit.cli.etcdutl.main, etcdkit.cli.etcdutl.command.version; print(*sys.modules)"
+    code = "import sys, etcdkit.cli.etcdutl.main, etcdkit.cli.common.version; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     modules = set(done.stdout.split())
     assert not modules & {"asyncio", "uvloop", "ssl", "json", "lmdb", "google.protobuf", "dataclasses", "logging"}

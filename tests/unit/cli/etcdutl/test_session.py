@@ -6,7 +6,8 @@ import pytest
 
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.flags import FlagSet
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.common.output import print_error
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.cli.etcdutl.table import ROOT, flags_of
 
 

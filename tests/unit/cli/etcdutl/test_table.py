@@ -20,7 +20,8 @@ def test_every_command_has_its_function() -> None:
         command = path[-1]
         if command.children:
             continue
-        module = import_module(f"etcdkit.cli.etcdutl.command.{command.module}")
+        name = command.module if "." in command.module else f"etcdutl.command.{command.module}"
+        module = import_module(f"etcdkit.cli.{name}")
         assert callable(getattr(module, command.function)), command.name
 
 

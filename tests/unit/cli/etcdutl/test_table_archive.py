@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdutl.table import SNAPSHOT
-from etcdkit.cli.etcdutl.table_archive import ARCHIVE_COMMANDS
+from etcdkit.cli.etcdutl.table import ARCHIVE_COMMANDS, SNAPSHOT
 
 
 def test_names_stay_apart_from_those_of_etcdutl() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.cli.etcdutl.table_directories import DIRECTORY_COMMANDS
+from etcdkit.cli.etcdutl.table import DIRECTORY_COMMANDS
 
 
 def test_the_data_directory_is_required() -> None:

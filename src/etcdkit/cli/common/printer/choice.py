@@ -5,13 +5,22 @@ from __future__ import annotations
 from typing import BinaryIO, Final
 
 from etcdkit.base.behavior import V3_5, Behavior
+from etcdkit.cli.common.exits import BAD_FEATURE, Exit
 from etcdkit.cli.common.printer.base import Printer
 
 FORMATS: Final = ("simple", "json", "fields", "table", "protobuf")
 
 
+def check_format(name: str, offered: tuple[str, ...] = FORMATS) -> None:
+    if name not in FORMATS:
+        raise Exit(BAD_FEATURE, "unsupported output format")
+    if name not in offered:
+        raise Exit(BAD_FEATURE, f"{name} not supported as output format")
+
+
 def make_printer(name: str, out: BinaryIO, *, hex_wanted: bool, behavior: Behavior = V3_5) -> Printer:
-    """Return the printer for the format `name` (one of FORMATS)."""
+    """Return the printer for the format `name`. Raise Exit if there is none."""
+    check_format(name)
     if name == "simple":
         from etcdkit.cli.common.printer.simple import SimplePrinter
 

@@ -19,9 +19,11 @@ from etcdkit.cli.etcdctl.session import Session
 
 
 def run(session: Session) -> None:
-    if _wants_rolling(session):
+    if session.flags.boolean("rolling"):
         _run_rolling(session)
         return
+    if session.flags.boolean("disarm") or session.flags.is_given("min-free"):
+        raise Exit(BAD_ARGS, "--min-free and --disarm need --rolling")
     data_dir = session.flags.string("data-dir")
     if data_dir:
         from etcdkit.cli.etcdutl.command.defrag import defragment
@@ -53,22 +55,13 @@ def _took_text(session: Session, started: int, end: str = "") -> str:
     return f". took {took}{end}" if session.behavior.prints_defrag_time else ""
 
 
-def _wants_rolling(session: Session) -> bool:
-    flags = session.flags
-    if not flags.boolean("rolling"):
-        if flags.boolean("disarm") or flags.is_given("min-free"):
-            raise Exit(BAD_ARGS, "--min-free and --disarm need --rolling")
-        return False
-    if not flags.boolean("cluster") or flags.string("data-dir"):
-        raise Exit(BAD_ARGS, "--rolling needs --cluster, and no --data-dir")
-    return True
-
-
 def _run_rolling(session: Session) -> None:
+    if not session.flags.boolean("cluster") or session.flags.string("data-dir"):
+        raise Exit(BAD_ARGS, "--rolling needs --cluster, and no --data-dir")
     min_free, disarm = session.flags.string("min-free"), session.flags.boolean("disarm")
     try:
         parse_min_free(min_free)
     except ValueError as error:
         raise Exit(BAD_ARGS, f"--min-free: {error}") from None
     session.printer()
-    defragment_rolling(session, min_free=min_free, disarm=disarm, log=PrintedLog(session.print_error))
+    defragment_rolling(session, min_free=min_free, disarm=disarm, log=PrintedLog())

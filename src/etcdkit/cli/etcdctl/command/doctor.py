@@ -7,7 +7,6 @@ from typing import Final
 
 from etcdkit.admin.doctor.checks import CHECKS, NOT_CHECKED, Finding
 from etcdkit.admin.doctor.diagnosis import Diagnosis, examine
-from etcdkit.admin.doctor.facts import EtcdctlFlags
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.etcdctl.session import Session
 
@@ -32,7 +31,7 @@ def run(session: Session) -> None:
         raise Exit(CRITICAL if found.findings[0].is_critical else WARNING)
 
 
-def _read_flags(session: Session) -> EtcdctlFlags:
+def _read_flags(session: Session) -> dict[str, str]:
     flags = session.flags
     values = {name: flags.string(name) for name in ("cacert", "cert", "key")}
     values["user"] = flags.string("user").partition(":")[0]
@@ -41,7 +40,7 @@ def _read_flags(session: Session) -> EtcdctlFlags:
     if flags.string("discovery-srv") and not flags.boolean("insecure-discovery"):  # The certificates have that name.
         values |= {name: flags.string(name) for name in ("discovery-srv", "discovery-srv-name")}
         values["insecure-discovery"] = "false"
-    return EtcdctlFlags(values, set(session.environment))
+    return values
 
 
 def _severity(finding: Finding) -> str:

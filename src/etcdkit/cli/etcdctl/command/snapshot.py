@@ -1,4 +1,4 @@
-"""etcdctl snapshot save | restore | status. The last two are implemented in etcdutl.
+"""etcdctl snapshot save; `restore` and `status` are etcdutl's.
 
 A snapshot is written to `<file>.part`, which is renamed to `<file>` only once it is complete and synced: an interrupted
 download never looks like a snapshot.
@@ -13,6 +13,7 @@ import signal
 from typing import Final
 
 from etcdkit.admin.backup.download import download
+from etcdkit.admin.errors import reason_of
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
@@ -35,13 +36,13 @@ def run_save(session: Session) -> None:
         text = f"snapshot must be requested to one selected node, not multiple [{' '.join(endpoints)}]"
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
-    log = PrintedLog(session.print_error)
+    log = PrintedLog()
     version = download(session, log, endpoints[0], part)
     try:
         os.rename(part, path)
     except OSError as error:
         os.unlink(part)
-        raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({(error.strerror or '').lower()})") from None
+        raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({reason_of(error)})") from None
     _sync_directory(os.path.dirname(path) or ".")
     log.step("saved", {"path": path})
     print(f"Snapshot saved at {path}")
@@ -56,21 +57,10 @@ def _save_into_folder(session: Session) -> None:
     from etcdkit.admin.backup.save import save_archives
     from etcdkit.admin.backup.saver import BackupSettings
 
-    flags = session.flags
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a folder")
-    try:
-        settings = BackupSettings(
-            keep=flags.integer("keep"),
-            every=flags.seconds("every"),
-            full_every=flags.seconds("full-every"),
-            incremental=flags.boolean("incremental"),
-            after_save=flags.string("after-save"),
-            metrics_file=flags.string("metrics-file"),
-        )
-    except ValueError as error:
-        raise Exit(BAD_ARGS, str(error)) from None
-    if flags.is_given("after-save") and not settings.after_save:
+    settings = session.read_settings(BackupSettings)
+    if session.flags.is_given("after-save") and not settings.after_save:
         raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
     session.settle()
     if not session.endpoints:
@@ -79,23 +69,7 @@ def _save_into_folder(session: Session) -> None:
     if settings.incremental and settings.every:  # What it has followed since the last archive is saved first.
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda number, frame: signals.append(number))
-    log = PrintedLog(session.print_error)
-    save_archives(session, session.words[0], settings, is_stopping=lambda: bool(signals), log=log)
-
-
-def run_restore(session: Session) -> None:
-    from etcdkit.cli.etcdutl.command.snapshot import restore
-
-    session.print_error("Deprecated: Use `etcdutl snapshot restore` instead.\n\n")
-    restore(session.flags)
-
-
-def run_status(session: Session) -> None:
-    from etcdkit.cli.etcdutl.command.snapshot import check_status_words, print_status
-
-    session.print_error("Deprecated: Use `etcdutl snapshot status` instead.\n\n")
-    check_status_words(session.words)
-    print_status(session.words[0], session.printer())
+    save_archives(session, session.words[0], settings, is_stopping=lambda: bool(signals), log=PrintedLog())
 
 
 def _sync_directory(path: str) -> None:

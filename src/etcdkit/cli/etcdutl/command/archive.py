@@ -12,25 +12,27 @@ from difflib import unified_diff
 from itertools import islice
 from pathlib import Path
 
-from etcdkit.admin.archive.contents import Contents, NoSuchRevision
+from etcdkit.admin.archive.contents import Contents
 from etcdkit.admin.archive.history import History
 from etcdkit.admin.archive.kubernetes import readable_value
 from etcdkit.admin.archive.lineage import list_histories
 from etcdkit.admin.archive.overview import list_folder, list_gaps
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
+from etcdkit.admin.errors import AdminError
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.common.output import print_error
+from etcdkit.cli.etcdutl.session import OfflineSession
 
 
 def run_verify(session: OfflineSession) -> None:
     """Check all files, even if one is damaged."""
     if not session.words:
         raise Exit(BAD_ARGS, "snapshot verify requires at least one argument")
-    form = _check_format(session, "simple", "json")
-    failures = 0
+    _check_format(session, "simple", "json")
+    is_json, failures = session.format == "json", 0
     names, gaps = [], []
     for word in session.words:
         if os.path.isdir(word):  # A folder stands for its archives.
@@ -46,7 +48,7 @@ def run_verify(session: OfflineSession) -> None:
             print_error(safe_text(f"{name} is damaged: {error}") + "\n")
             failures += 1
         else:
-            print(json.dumps({"file": name, **asdict(summary)}) if form == "json" else _describe(name, summary))
+            print(json.dumps({"file": name, **asdict(summary)}) if is_json else _describe(name, summary))
     problems = [f"{failures} of {len(names)} files are damaged"] * bool(failures) + gaps
     if problems:
         raise Exit(ERROR, "\n".join(map(safe_text, problems)))
@@ -145,11 +147,9 @@ def _write_line(data: bytes, before: str = "") -> None:
     sys.stdout.buffer.write(before.encode() + shown + b"\n")
 
 
-def _check_format(session: OfflineSession, *allowed: str) -> str:
-    name = session.flags.string("write-out")
-    if name not in allowed:
-        raise Exit(BAD_FEATURE, f"{name} not supported as output format")
-    return name
+def _check_format(session: OfflineSession, *allowed: str) -> None:
+    if session.format not in allowed:
+        raise Exit(BAD_FEATURE, f"{session.format} not supported as output format")
 
 
 @contextmanager
@@ -157,5 +157,5 @@ def _reported(path: str) -> Iterator[None]:
     """End the program with an error that names the file."""
     try:
         yield
-    except (ArchiveDamaged, NoSuchRevision, StorageError) as error:
+    except (AdminError, StorageError) as error:
         raise Exit(ERROR, safe_text(f"{path}: {error}")) from None

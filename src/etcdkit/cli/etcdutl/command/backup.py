@@ -15,11 +15,11 @@ from typing import Final
 
 from google.protobuf.text_encoding import CEscape
 
-from etcdkit.base.invariant import StorageError
-from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.admin.errors import file_errors
+from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession
 
 # The lines of the source at which etcd writes these messages.
 CALLERS: Final = {
@@ -33,19 +33,14 @@ CALLERS: Final = {
 def run(session: OfflineSession) -> None:
     flags = session.flags
     with_v3 = flags.boolean("with-v3")
-    wal_dir = flags.string("wal-dir")
-    source = Places(flags.string("data-dir"), wal_dir)
+    source = Places(flags.string("data-dir"), flags.string("wal-dir"))
     target = Places(flags.string("backup-dir"), flags.string("backup-wal-dir"))
-    try:
+    with file_errors(flags.string("backup-dir"), "open"):
         for folder in (source.snap, source.wal):
             os.listdir(folder)
         with source.data_dir.lock() if with_v3 else nullcontext():
             make_empty_folder(target.snap)
             copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
-    except OSError as error:
-        raise Exit(ERROR, f"open {error.filename}: {(error.strerror or '').lower()}") from None
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
     _log("Trimming membership information from the backend...", "membership/store.go:141")
 
 

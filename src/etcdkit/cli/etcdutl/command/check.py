@@ -6,28 +6,20 @@ Upstream: etcdutl/etcdutl/check_command.go of 3.5.33.
 from __future__ import annotations
 
 import os
-from pathlib import Path
 
-from etcdkit.base.invariant import StorageError
+from etcdkit.admin.errors import file_errors
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.v2_content import V2Content, find_v2_content
 
 
 def run_v2store(session: OfflineSession) -> None:
-    wal_dir = session.flags.string("wal-dir")
-    data_dir = DataDir(Path(session.flags.string("data-dir")), Path(wal_dir) if wal_dir else None)
-    try:
+    data_dir = session.data_dir()
+    with file_errors(data_dir.path, "open"):
         os.listdir(data_dir.wal)
         with data_dir.lock():
             found = find_v2_content(data_dir)
-    except OSError as error:
-        raise Exit(ERROR, f"open {error.filename}: {(error.strerror or '').lower()}") from None
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
-    text = text_of(found)
-    if text:
+    if text := text_of(found):
         raise Exit(ERROR, text)
     print("No custom content found in both v2store and WAL records.")
 

@@ -13,12 +13,10 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.go_text import human_bytes
-from etcdkit.base.invariant import StorageError
-from etcdkit.cli.common.exits import ERROR, Exit
-from etcdkit.cli.common.lock_wait import wait_unlocked
+from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
-from etcdkit.cli.etcdutl.database_file import open_failure
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.etcdutl.database_file import wait_for_lock
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt
@@ -38,19 +36,9 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     store = os.path.join(member, "store")
     is_ours = os.path.exists(os.path.join(store, "current"))
     path = store if is_ours else os.path.normpath(os.path.join(member, "snap", "db"))
-    try:
-        lock = os.path.join(store, "lock") if is_ours else path
-        wait_unlocked(lock, on_wait=lambda: print_error(WAITING.format(path)), seconds_max=lock_seconds)
-    except OSError as error:
-        raise open_failure(error) from None
-    try:
-        _run(path, _defragment_store if is_ours else _defragment_bolt)
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
-
-
-def _defragment_store(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
-    return defragment_store(path, on_begin)
+    lock = os.path.join(store, "lock") if is_ours else path
+    wait_for_lock(lock, lock_seconds, lambda: print_error(WAITING.format(path)))
+    _run(path, defragment_store if is_ours else _defragment_bolt)
 
 
 def _defragment_bolt(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
@@ -69,26 +57,18 @@ def _run(path: str, work: Callable[[Path, Callable[[StoreSize], None]], StoreSiz
         _log("defragmenting", 481, {"path": path, **_size_fields(size)})
 
     after = work(Path(path), on_begin)
-    fields = {
-        "path": path,
-        "current-db-size-bytes-diff": after.total - before[0].total,
-        "current-db-size-bytes": after.total,
-        "current-db-size": human_bytes(after.total),
-        "current-db-size-in-use-bytes-diff": after.used - before[0].used,
-        "current-db-size-in-use-bytes": after.used,
-        "current-db-size-in-use": human_bytes(after.used),
-        "took": round(time.monotonic() - began, 9),
-    }
-    _log("finished defragmenting directory", 539, fields)
+    took = round(time.monotonic() - began, 9)
+    _log("finished defragmenting directory", 539, {"path": path, **_size_fields(after, before[0]), "took": took})
 
 
-def _size_fields(size: StoreSize) -> dict[str, object]:
-    return {
-        "current-db-size-bytes": size.total,
-        "current-db-size": human_bytes(size.total),
-        "current-db-size-in-use-bytes": size.used,
-        "current-db-size-in-use": human_bytes(size.used),
-    }
+def _size_fields(size: StoreSize, before: StoreSize | None = None) -> dict[str, object]:
+    fields: dict[str, object] = {}
+    for name, part in (("current-db-size", "total"), ("current-db-size-in-use", "used")):
+        now = getattr(size, part)
+        if before:
+            fields[f"{name}-bytes-diff"] = now - getattr(before, part)
+        fields |= {f"{name}-bytes": now, name: human_bytes(now)}
+    return fields
 
 
 def _log(message: str, line: int, fields: dict[str, object]) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.invariant import LogRefused, StorageError
+from etcdkit.admin.errors import file_errors
+from etcdkit.base.invariant import LogRefused
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.storage.rescue_command import rescue_command
 
@@ -27,16 +27,12 @@ def run(session: OfflineSession) -> None:
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "export-data-dir requires exactly one argument, the directory to make")
     source, target = session.flags.string("data-dir"), session.words[0]
-    wal_dir = session.flags.string("wal-dir")
     try:
-        exported = export_data_dir(DataDir(Path(source), Path(wal_dir) if wal_dir else None), Path(target))
+        with file_errors(target):
+            exported = export_data_dir(session.data_dir(), Path(target))
     except LogRefused as error:
         text = f"{error}. This makes a new cluster of one member from all that is left: {rescue_command(source)}"
         raise Exit(ERROR, text) from None
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
-    except OSError as error:
-        raise Exit(ERROR, f"{error.filename}: {(error.strerror or '').lower()}") from None
     print(DONE.format(source=source, target=target, version=exported.needed.name))
     if exported.needed != exported.of_cluster:
         print(NOT_READY.format(source=source, version=exported.of_cluster.name))

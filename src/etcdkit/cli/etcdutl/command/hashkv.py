@@ -13,9 +13,8 @@ from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import Compacted, FutureRev
-from etcdkit.base.invariant import StorageError
-from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.common.printer.choice import FORMATS
+from etcdkit.cli.common.exits import ERROR, Exit
+from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.database_file import check_exists, wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
@@ -28,15 +27,11 @@ HEADER: Final = ("hash", "hash revision", "compact revision")
 
 
 def run(session: OfflineSession) -> None:
-    format_ = session.flags.string("write-out")
-    if format_ not in FORMATS:
-        raise Exit(BAD_FEATURE, "unsupported output format")
-    if format_ == "protobuf":
-        raise Exit(BAD_FEATURE, "protobuf not supported as output format")
+    check_format(session.format, ("simple", "json", "fields", "table"))
     wait_closed(session.words[0], session.lock_seconds)
-    found = hash_file(session.words[0], session.flags.integer("rev"))
+    lines = lines_of(hash_file(session.words[0], session.flags.integer("rev")), session.format, session.behavior)
     # Bytes, since the lines of a table may not fit the encoding of the locale.
-    sys.stdout.buffer.write("".join(f"{line}\n" for line in lines_of(found, format_, session.behavior)).encode())
+    sys.stdout.buffer.write("".join(f"{line}\n" for line in lines).encode())
 
 
 def hash_file(path: str, revision: int) -> KvHash:
@@ -50,8 +45,6 @@ def hash_file(path: str, revision: int) -> KvHash:
             return hash_records(lambda: reader.iterate(key), meta_items, revision)
     except (Compacted, FutureRev) as error:
         raise Exit(ERROR, error.text.removeprefix("etcdserver: ")) from None
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
 
 
 def lines_of(found: KvHash, format_: str, behavior: Behavior = V3_5) -> list[str]:

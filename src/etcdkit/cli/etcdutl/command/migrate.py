@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.go_text import GoError, parse_int, quote_text
-from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.base.invariant import InvariantError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import wait_closed
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
 
@@ -43,7 +44,7 @@ def run(session: OfflineSession) -> None:
         if str(error) == "missing term information":
             _log("error", TOO_OLD, {})
         raise Exit(ERROR, str(error)) from None
-    except (StorageError, InvariantError) as error:
+    except InvariantError as error:
         raise Exit(ERROR, str(error)) from None
 
 

@@ -7,14 +7,16 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.admin.advice import check_not_left_behind
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.admin.errors import file_errors
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
-from etcdkit.cli.etcdutl.session import OfflineSession, print_error
+from etcdkit.cli.common.output import print_error
+from etcdkit.cli.common.session import CommandSession
+from etcdkit.cli.etcdutl.database_file import check_exists
+from etcdkit.cli.etcdutl.session import OfflineSession
 
 if TYPE_CHECKING:
     from etcdkit.admin.point_in_time import PointInTime
-    from etcdkit.cli.common.printer.base import Printer
 
 ONE_MEMBER: Final = """\
 This directory is for a new cluster of ONE member, because --initial-cluster was not given. For a cluster of three, run
@@ -25,48 +27,32 @@ the command on each of the three machines, with the same --initial-cluster and i
 
 
 def run_save(session: OfflineSession) -> None:
-    data_dir, wal_dir = session.flags.string("data-dir"), session.flags.string("wal-dir")
-    if not data_dir:
+    if not session.flags.string("data-dir"):
         print_error('Command "save" is deprecated, Use `etcdctl snapshot save` to download snapshot\n')
         raise Exit(BAD_ARGS, "In order to download snapshot use: `etcdctl snapshot save ...`")
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot save expects one argument")
     from etcdkit.cli.etcdutl.offline_save import save
-    from etcdkit.server.repair.data_dir import DataDir
 
-    source = DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None)
-    save(source, Path(session.words[0]), apply_uncertain=session.flags.boolean("apply-uncertain"))
-
-
-def run_status(session: OfflineSession) -> None:
-    check_status_words(session.words)
-    print_status(session.words[0], session.printer())
+    target = Path(session.words[0])
+    with file_errors(target):
+        save(session.data_dir(), target, apply_uncertain=session.flags.boolean("apply-uncertain"))
+    print(f"Snapshot saved at {target}")
 
 
-def run_restore(session: OfflineSession) -> None:
-    restore(session.flags)
-
-
-def check_status_words(words: list[str]) -> None:
-    if len(words) != 1:
+def run_status(session: CommandSession) -> None:
+    if len(session.words) != 1:
         raise Exit(BAD_ARGS, "snapshot status requires exactly one argument")
+    from etcdkit.cli.common.snapshot_file import snapshot_status
 
-
-def print_status(path: str, printer: Printer) -> None:
-    """Print the status of a snapshot file."""
-    from etcdkit.cli.common.snapshot_file import SnapshotFileError, snapshot_status
-
-    check_not_left_behind(path)
-    try:
-        status = snapshot_status(path, printer.behavior)
-    except SnapshotFileError as error:
-        raise Exit(ERROR, str(error)) from None
-    printer.snapshot_status(status)
+    printer = session.printer()
+    check_exists(session.words[0])
+    printer.snapshot_status(snapshot_status(session.words[0], session.behavior))
     printer.flush()
 
 
-def restore(flags: ParsedFlags) -> None:
-    """Create a data directory from a snapshot, with the settings of the flags."""
+def run_restore(session: CommandSession) -> None:
+    flags = session.flags
     if len(flags.arguments) != 1:
         raise Exit(BAD_ARGS, "snapshot restore requires exactly one argument")
     from etcdkit.admin import restoration
@@ -74,21 +60,11 @@ def restore(flags: ParsedFlags) -> None:
 
     if bool(flags.integer("bump-revision")) != flags.boolean("mark-compacted"):
         raise Exit(BAD_ARGS, "--mark-compacted required if --revision-bump > 0")
-    settings = restoration.RestoreSettings(
-        name=flags.string("name"),
-        initial_cluster=flags.string("initial-cluster"),
-        initial_advertise_peer_urls=flags.string("initial-advertise-peer-urls"),
-        initial_cluster_token=flags.string("initial-cluster-token"),
-        wal_dir=flags.string("wal-dir"),
-        bump_revision=flags.integer("bump-revision"),
-        skip_hash_check=flags.boolean("skip-hash-check"),
-        from_wal_dir=flags.string("from-wal-dir"),
-        apply_uncertain=flags.boolean("apply-uncertain"),
-    )
+    settings = session.read_settings(restoration.RestoreSettings)
     source, data_dir = flags.arguments[0], flags.string("data-dir") or f"{settings.name}.etcd"
     words = [f"--{name}={flags.value(name)}" for name in ("history", "at", "revision") if flags.is_given(name)]
     point = _read_point(flags) if words else None
-    restoration.restore(source, data_dir, settings, point=point, log=PrintedLog(print_error))
+    restoration.restore(source, data_dir, settings, point=point, log=PrintedLog())
     if not flags.is_given("initial-cluster"):
         print_error(ONE_MEMBER.format(shlex.join([source, *words]), shlex.quote(data_dir)))
 

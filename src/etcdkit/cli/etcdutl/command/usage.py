@@ -15,7 +15,6 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdutl.database_file import check_exists
@@ -40,13 +39,11 @@ def run(session: OfflineSession) -> None:
     try:
         with closing(sqlite3.connect("")) as sorter, closing(ProgressLine()) as progress:
             report = _measure(Path(path), tally, sorter, progress)
-    except StorageError as error:
-        raise Exit(ERROR, str(error)) from None
     except (DecodeError, ValueError) as error:
         raise Exit(ERROR, f"{path} has a damaged revision: {error}") from None
     except sqlite3.OperationalError as error:
         raise Exit(ERROR, f"cannot sort the keys in a temporary file (TMPDIR says where): {error}") from None
-    print_report(report, session.flags.string("write-out"), has_history=True)
+    print_report(report, session.format, has_history=True)
 
 
 def _measure(source: Path, tally: UsageTally, sorter: sqlite3.Connection, progress: ProgressLine) -> UsageReport:
