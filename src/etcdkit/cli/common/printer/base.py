@@ -6,7 +6,6 @@ Output is bytes, because keys and values are printed unchanged.
 from __future__ import annotations
 
 import os
-from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, NoReturn
 
 from etcdkit.base.behavior import V3_5, Behavior
@@ -66,7 +65,7 @@ class SnapshotStatus:
 
 
 class Printer:
-    """An output format; subclasses override the methods that the format supports."""
+    """An output format. Subclasses override the methods that it supports, or `_message` for one form for all."""
 
     name: ClassVar[str]
 
@@ -83,52 +82,52 @@ class Printer:
         self._out.flush()
 
     def get(self, response: rpc.RangeResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def put(self, response: rpc.PutResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def delete(self, response: rpc.DeleteRangeResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def txn(self, response: rpc.TxnResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def watch(self, response: rpc.WatchResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def lease_grant(self, response: rpc.LeaseGrantResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def lease_revoke(self, lease_id: int, response: rpc.LeaseRevokeResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def lease_keep_alive(self, response: rpc.LeaseKeepAliveResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def lease_time_to_live(self, response: rpc.LeaseTimeToLiveResponse, *, with_keys: bool) -> None:
-        self._refuse()
+        self._message(response)
 
     def lease_list(self, response: rpc.LeaseLeasesResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def member_list(self, response: rpc.MemberListResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def member_add(self, name: str, peer_urls: str, response: rpc.MemberAddResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def member_remove(self, member_id: int, response: rpc.MemberRemoveResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def member_update(self, member_id: int, response: rpc.MemberUpdateResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def member_promote(self, member_id: int, response: rpc.MemberPromoteResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def alarms(self, response: rpc.AlarmResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def endpoint_health(self, found: Sequence[EndpointHealth]) -> None:
         self._refuse()
@@ -140,31 +139,47 @@ class Printer:
         self._refuse()
 
     def downgrade(self, verb: str, response: rpc.DowngradeResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def move_leader(self, leader: int, target: int, response: rpc.MoveLeaderResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def snapshot_status(self, status: SnapshotStatus) -> None:
         self._refuse()
 
     def auth_change(self, text: str, response: Message) -> None:
         """Print what was changed in users, roles or permissions."""
-        self._refuse()
+        self._message(response)
 
     def auth_status(self, response: rpc.AuthStatusResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def user_get(self, name: str, response: rpc.AuthUserGetResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def user_list(self, response: rpc.AuthUserListResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def role_get(self, name: str, response: rpc.AuthRoleGetResponse) -> None:
-        self._refuse()
+        self._message(response)
 
     def role_list(self, response: rpc.AuthRoleListResponse) -> None:
+        self._message(response)
+
+    def _operation(self, op: rpc.ResponseOp, response: rpc.TxnResponse) -> None:
+        """Print one result of the transaction `response`."""
+        kind = op.WhichOneof("response")
+        if kind == "response_range":
+            self.get(op.response_range)
+        elif kind == "response_put":
+            self.put(op.response_put)
+        elif kind == "response_delete_range":
+            self.delete(op.response_delete_range)
+        else:
+            self.txn(type(response).FromString(op.response_txn))
+
+    def _message(self, response: Message) -> None:
+        """Print a response that has no form of its own in this format."""
         self._refuse()
 
     def _refuse(self) -> NoReturn:
@@ -174,65 +189,3 @@ class Printer:
 def health_error_line(found: EndpointHealth) -> str:
     """Return the simple format's line for an unhealthy endpoint."""
     return f"{found.endpoint} is unhealthy: failed to commit proposal: {found.error}\n"
-
-
-class MessagePrinter(Printer, ABC):
-    """A format with one form for all messages; subclasses override the exceptions of Go's client."""
-
-    @abstractmethod
-    def _message(self, response: Message) -> None:
-        """Print a message."""
-
-    def get(self, response: rpc.RangeResponse) -> None:
-        self._message(response)
-
-    def put(self, response: rpc.PutResponse) -> None:
-        self._message(response)
-
-    def delete(self, response: rpc.DeleteRangeResponse) -> None:
-        self._message(response)
-
-    def txn(self, response: rpc.TxnResponse) -> None:
-        self._message(response)
-
-    def member_add(self, name: str, peer_urls: str, response: rpc.MemberAddResponse) -> None:
-        self._message(response)
-
-    def member_remove(self, member_id: int, response: rpc.MemberRemoveResponse) -> None:
-        self._message(response)
-
-    def member_update(self, member_id: int, response: rpc.MemberUpdateResponse) -> None:
-        self._message(response)
-
-    def member_promote(self, member_id: int, response: rpc.MemberPromoteResponse) -> None:
-        self._message(response)
-
-    def alarms(self, response: rpc.AlarmResponse) -> None:
-        self._message(response)
-
-    def lease_revoke(self, lease_id: int, response: rpc.LeaseRevokeResponse) -> None:
-        self._message(response)
-
-    def downgrade(self, verb: str, response: rpc.DowngradeResponse) -> None:
-        self._message(response)
-
-    def move_leader(self, leader: int, target: int, response: rpc.MoveLeaderResponse) -> None:
-        self._message(response)
-
-    def auth_change(self, text: str, response: Message) -> None:
-        self._message(response)
-
-    def auth_status(self, response: rpc.AuthStatusResponse) -> None:
-        self._message(response)
-
-    def user_get(self, name: str, response: rpc.AuthUserGetResponse) -> None:
-        self._message(response)
-
-    def user_list(self, response: rpc.AuthUserListResponse) -> None:
-        self._message(response)
-
-    def role_get(self, name: str, response: rpc.AuthRoleGetResponse) -> None:
-        self._message(response)
-
-    def role_list(self, response: rpc.AuthRoleListResponse) -> None:
-        self._message(response)

@@ -45,15 +45,7 @@ class FieldsPrinter(Printer):
         self._header(response.header)
         self._field("Succeeded", response.succeeded)
         for op in response.responses:
-            kind = op.WhichOneof("response")
-            if kind == "response_range":
-                self.get(op.response_range)
-            elif kind == "response_put":
-                self.put(op.response_put)
-            elif kind == "response_delete_range":
-                self.delete(op.response_delete_range)
-            else:
-                self.txn(type(response).FromString(op.response_txn))
+            self._operation(op, response)
 
     def watch(self, response: rpc.WatchResponse) -> None:
         self._header(response.header)

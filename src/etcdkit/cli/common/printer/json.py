@@ -17,13 +17,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.go_text import json_string
-from etcdkit.cli.common.printer.base import (
-    EndpointHash,
-    EndpointHealth,
-    EndpointStatus,
-    MessagePrinter,
-    SnapshotStatus,
-)
+from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
 
 if TYPE_CHECKING:
     from etcdkit.pb import rpc_pb2 as rpc
@@ -100,7 +94,7 @@ def json_members(**members: str) -> str:
     return "{" + ",".join(f'"{name}":{value}' for name, value in members.items()) + "}"
 
 
-class JsonPrinter(MessagePrinter):
+class JsonPrinter(Printer):
     """Prints the JSON format."""
 
     name = "json"

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 from google.protobuf.message import Message
 
 from etcdkit.cli.common.exits import BAD_FEATURE, Exit
-from etcdkit.cli.common.printer.base import MessagePrinter
+from etcdkit.cli.common.printer.base import Printer
 
 if TYPE_CHECKING:
     from etcdkit.pb import rpc_pb2 as rpc
 
 
-class ProtobufPrinter(MessagePrinter):
+class ProtobufPrinter(Printer):
     """Prints the protobuf format."""
 
     name = "protobuf"
@@ -45,6 +45,3 @@ class ProtobufPrinter(MessagePrinter):
 
     def lease_list(self, response: rpc.LeaseLeasesResponse) -> None:
         self._message(response.header)
-
-    def member_list(self, response: rpc.MemberListResponse) -> None:
-        self._message(response)

@@ -55,15 +55,7 @@ class SimplePrinter(Printer):
         self.line(b"SUCCESS" if response.succeeded else b"FAILURE")
         for op in response.responses:
             self.line(b"")
-            kind = op.WhichOneof("response")
-            if kind == "response_range":
-                self.get(op.response_range)
-            elif kind == "response_put":
-                self.put(op.response_put)
-            elif kind == "response_delete_range":
-                self.delete(op.response_delete_range)
-            else:
-                self.txn(type(response).FromString(op.response_txn))
+            self._operation(op, response)
 
     def watch(self, response: rpc.WatchResponse) -> None:
         for event in response.events:
