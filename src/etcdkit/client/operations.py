@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, get_args
 
 from etcdkit.client.rpc import request as build
 from etcdkit.client.space import Space, Text, to_bytes, to_number
+from etcdkit.client.values import Order
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
@@ -255,3 +256,13 @@ class TxnResult:
 
     def __bool__(self) -> bool:
         return self.succeeded
+
+
+def sorted_range(order: Order, *, reverse: bool) -> rpc.RangeRequest:
+    """Return a request for keys in this order, without its range."""
+    if order not in get_args(Order):
+        raise ValueError(f"unknown order {order!r}: use one of {', '.join(get_args(Order))}")
+    if order == "key" and not reverse:
+        return rpc.RangeRequest()  # the natural order; asking for it would only make the member sort
+    direction = rpc.RangeRequest.DESCEND if reverse else rpc.RangeRequest.ASCEND
+    return rpc.RangeRequest(sort_target=rpc.RangeRequest.SortTarget.Value(order.upper()), sort_order=direction)

@@ -26,7 +26,7 @@ from etcdkit.client.aio.lock import AsyncElection, AsyncLock
 from etcdkit.client.aio.login import AsyncSharedLogin
 from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
-from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, sorted_range
+from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
 from etcdkit.client.aio.registration import AsyncRegistration
 from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value
 from etcdkit.client.aio.semaphore import AsyncSemaphore
@@ -34,7 +34,7 @@ from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.errors import explain
-from etcdkit.client.operations import Condition, delete, lease_id
+from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT

@@ -14,7 +14,7 @@ from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
 from etcdkit.client.aio.runtime import AsyncFlag, current_caller
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWait
-from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
@@ -24,18 +24,6 @@ from etcdkit.client.values import KeyValue
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
-
-
-def wait_seconds(blocking: bool, timeout: float | None, default: float | None) -> float | None:
-    """Return how long `acquire` waits, with the arguments of Python's own locks. None: no limit."""
-    is_given = timeout is not None and timeout != -1
-    if not blocking:
-        if is_given:
-            raise ValueError("a call that does not block takes no timeout")
-        return 0.0
-    if timeout is not None and is_given and timeout < 0:
-        raise ValueError(f"timeout is a number of seconds, not {timeout}")
-    return timeout if is_given else default
 
 
 class AsyncLock:

@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, read_watch, resolve
-from etcdkit.client.aio.watch import cancel_error
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, Unreachable, explain
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
+from etcdkit.client.rpc.watch_state import cancel_error
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, KeyValue
 

@@ -3,27 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Final, get_args
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.values import Order
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
 
 PAGE_KEYS: Final = 1_000
-
-
-def sorted_range(order: Order, *, reverse: bool) -> rpc.RangeRequest:
-    """Return a request for keys in this order, without its range."""
-    if order not in get_args(Order):
-        raise ValueError(f"unknown order {order!r}: use one of {', '.join(get_args(Order))}")
-    if order == "key" and not reverse:
-        return rpc.RangeRequest()  # the natural order; asking for it would only make the member sort
-    direction = rpc.RangeRequest.DESCEND if reverse else rpc.RangeRequest.ASCEND
-    return rpc.RangeRequest(sort_target=rpc.RangeRequest.SortTarget.Value(order.upper()), sort_order=direction)
 
 
 async def read_pages(

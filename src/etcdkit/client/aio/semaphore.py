@@ -7,9 +7,9 @@ import sys
 import threading
 from typing import TYPE_CHECKING
 
-from etcdkit.client.aio.lock import wait_seconds
 from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
 

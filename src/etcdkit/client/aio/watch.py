@@ -6,16 +6,15 @@ from collections import deque
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncHome, read_watch, sleep
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, Restored, explain, is_transient
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.errors import find_class
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
-from etcdkit.client.rpc.watch_state import cancel_text, is_other_history
+from etcdkit.client.rpc.watch_state import cancel_error, is_other_history
 from etcdkit.client.values import Event
 
 if TYPE_CHECKING:
@@ -196,13 +195,3 @@ class AsyncWatch:
         """
         self._is_closed = True
         self._home.call(self._watcher.close)
-
-
-def cancel_error(response: rpc.WatchResponse) -> EtcdError:
-    """Return the error for a response that ends a watch."""
-    if not response.compact_revision:
-        text = cancel_text(response)
-        return (find_class(text.partition(" desc = ")[2]) or EtcdError)(text)
-    compacted = Compacted()
-    compacted.revision = response.compact_revision
-    return compacted

@@ -16,8 +16,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAUTHENTICATED, EtcdError, InvalidAuthToken, PermissionDenied
-from etcdkit.client.rpc import retry
+from etcdkit.base.errors import (
+    DEADLINE_EXCEEDED,
+    UNAUTHENTICATED,
+    Compacted,
+    EtcdError,
+    InvalidAuthToken,
+    PermissionDenied,
+)
+from etcdkit.client.rpc import errors, retry
 from etcdkit.pb import rpc_pb2 as rpc
 
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
@@ -141,3 +148,13 @@ def cancel_text(response: rpc.WatchResponse) -> str:
     if response.compact_revision:
         return "etcdserver: mvcc: required revision has been compacted"
     return response.cancel_reason or "etcdserver: mvcc: required revision is a future revision"
+
+
+def cancel_error(response: rpc.WatchResponse) -> EtcdError:
+    """Return the error for a response that ends a watch."""
+    if not response.compact_revision:
+        text = cancel_text(response)
+        return (errors.find_class(text.partition(" desc = ")[2]) or EtcdError)(text)
+    compacted = Compacted()
+    compacted.revision = response.compact_revision
+    return compacted

@@ -20,7 +20,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.errors import explain
-from etcdkit.client.operations import Condition, delete, lease_id
+from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
@@ -35,7 +35,7 @@ from etcdkit.client.sync.lock import Election, Lock
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
-from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, sorted_range
+from etcdkit.client.sync.pages import PAGE_KEYS, read_pages
 from etcdkit.client.sync.registration import Registration
 from etcdkit.client.sync.runtime import Connections, Outcome, Value
 from etcdkit.client.sync.semaphore import Semaphore

@@ -11,7 +11,7 @@ from collections.abc import Generator, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING, Self
 
-from etcdkit.client.deadlines import deadline_after, seconds_until
+from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Condition
 from etcdkit.client.rpc import method
@@ -25,18 +25,6 @@ from etcdkit.client.values import KeyValue
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
-
-
-def wait_seconds(blocking: bool, timeout: float | None, default: float | None) -> float | None:
-    """Return how long `acquire` waits, with the arguments of Python's own locks. None: no limit."""
-    is_given = timeout is not None and timeout != -1
-    if not blocking:
-        if is_given:
-            raise ValueError("a call that does not block takes no timeout")
-        return 0.0
-    if timeout is not None and is_given and timeout < 0:
-        raise ValueError(f"timeout is a number of seconds, not {timeout}")
-    return timeout if is_given else default
 
 
 class Lock:

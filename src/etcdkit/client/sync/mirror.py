@@ -27,9 +27,9 @@ from etcdkit.client.errors import Closed, Unreachable, explain
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
+from etcdkit.client.rpc.watch_state import cancel_error
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.runtime import Background, Flag, read_watch, resolve
-from etcdkit.client.sync.watch import cancel_error
 from etcdkit.client.values import Event, KeyValue
 
 if TYPE_CHECKING:

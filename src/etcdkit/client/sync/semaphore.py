@@ -8,9 +8,9 @@ import sys
 import threading
 from typing import TYPE_CHECKING
 
+from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
-from etcdkit.client.sync.lock import wait_seconds
 from etcdkit.client.sync.places import Place
 from etcdkit.client.sync.runtime import Flag, current_caller
 
