@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.files import open_private
 from etcdkit.client.aio.runtime import sync_file
 from etcdkit.client.errors import explain
 from etcdkit.client.rpc import method
@@ -25,10 +26,6 @@ SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
 
 
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)
-
-
 async def download_snapshot(
     client: AsyncRpcClient,
     path: str | Path,
@@ -41,7 +38,7 @@ async def download_snapshot(
     part that arrives.
     """
     digest, tail, size, version = hashlib.sha256(), b"", 0, ""
-    file = open(path, "wb", opener=_open_private)
+    file = open(path, "wb", opener=open_private)
     try:
         with file:
             on_part()

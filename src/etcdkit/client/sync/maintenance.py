@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.files import open_private
 from etcdkit.client.errors import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
@@ -26,10 +27,6 @@ SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
 
 
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)
-
-
 def download_snapshot(
     client: RpcClient,
     path: str | Path,
@@ -42,7 +39,7 @@ def download_snapshot(
     part that arrives.
     """
     digest, tail, size, version = hashlib.sha256(), b"", 0, ""
-    file = open(path, "wb", opener=_open_private)
+    file = open(path, "wb", opener=open_private)
     try:
         with file:
             on_part()

@@ -19,6 +19,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
 
 FILE_NAME: Final = "auto-join.json"
@@ -73,12 +74,8 @@ class TicketFile:
             file.flush()
             os.fsync(file.fileno())
         temporary.replace(self._path)
-        for each in (folder, folder.parent):
-            descriptor = os.open(each, os.O_RDONLY)
-            try:
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
+        sync_directory(folder)
+        sync_directory(folder.parent)
 
 
 def give_up_ticket(store: TicketStore, cluster_id: int = 0) -> None:

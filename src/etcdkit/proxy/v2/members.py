@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.base.files import open_private
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.bootstrap.version_check import Ask
@@ -80,14 +81,10 @@ class KnownMembers:
         temporary = self._path.with_name(f"{FILE_NAME}.bak")
         body = json.dumps({"PeerURLs": peer_urls}, separators=(",", ":")).encode()
         try:
-            with open(temporary, "wb", opener=_open_private) as file:
+            with open(temporary, "wb", opener=open_private) as file:
                 file.write(body)
                 file.flush()
                 os.fsync(file.fileno())
             os.replace(temporary, self._path)
         except OSError as error:
             log_warn(self._log, "proxy failed to write cluster file", error=str(error))
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)

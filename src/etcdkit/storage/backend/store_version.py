@@ -27,6 +27,7 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
 from etcdkit.storage.backend.map_size import (
@@ -317,15 +318,6 @@ def write_atomically(path: Path, content: bytes) -> None:
 def sync_file(path: Path) -> None:
     """fsync a file that was written through another descriptor."""
     descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def sync_directory(path: Path) -> None:
-    """fsync a directory, which makes the names in it durable."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)
     finally:

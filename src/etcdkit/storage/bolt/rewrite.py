@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base.files import open_private, sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.bolt.writer import BoltWriter
@@ -40,7 +41,7 @@ def rewrite_bolt(reader: Source, target: Path, replaced: Mapping[bytes, list[Ite
     """
     names = sorted({*reader.bucket_names(), *replaced})
     try:
-        with open(target, "xb", buffering=WRITE_BUFFER_BYTES, opener=_open_private) as file:
+        with open(target, "xb", buffering=WRITE_BUFFER_BYTES, opener=open_private) as file:
             writer = BoltWriter(file, page_bytes=reader.page_bytes)
             for name in names:
                 writer.add_bucket(name, [replaced[name]] if name in replaced else reader.iterate(name))
@@ -63,17 +64,9 @@ def replace_buckets(reader: BoltReader, path: Path, replaced: Mapping[bytes, lis
     try:
         size = rewrite_bolt(reader, temporary, replaced)
         os.rename(temporary, path)
-        descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
+        sync_directory(path.parent)
     except OSError as error:
         raise StorageError(f"cannot replace {path}: {error}") from error
     finally:
         temporary.unlink(missing_ok=True)
     return size
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags | os.O_CLOEXEC, 0o600)

@@ -17,6 +17,7 @@ import os
 import struct
 from collections.abc import Iterator
 
+from etcdkit.base import files as base_files
 from etcdkit.base.invariant import StorageError
 
 FILE_MODE = 0o600
@@ -138,11 +139,7 @@ def make_directory(path: str) -> None:
 def sync_directory(path: str) -> None:
     """Make the names in `path` durable."""
     with storage_errors(f"cannot sync {path}"):
-        fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(fd)
-        finally:
-            os.close(fd)
+        base_files.sync_directory(path)
 
 
 def write_atomically(path: str, data: bytes) -> None:

@@ -23,6 +23,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 
 # Received bytes that may wait: a few of the pieces that a thread writes at once.
@@ -126,8 +127,4 @@ class SnapshotFile:
         is_copy = os.path.exists(self._final_path)  # of a file that raft may still need
         os.rename(self._path, self._final_path)
         self._path = "" if is_copy else self._final_path
-        directory = os.open(self._directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        sync_directory(self._directory)

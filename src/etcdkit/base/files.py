@@ -1,0 +1,19 @@
+"""Helpers for files that must be private, or must survive a crash."""
+
+from __future__ import annotations
+
+import os
+
+
+def open_private(path: str, flags: int) -> int:
+    """An `opener` for `open`: only the owner may read a file that it creates."""
+    return os.open(path, flags, 0o600)
+
+
+def sync_directory(path: str | os.PathLike[str]) -> None:
+    """fsync a directory, which makes the names in it durable. Raise OSError."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
