@@ -44,15 +44,15 @@ class HttpNetwork:
         loop: ProcessLoop,
         url: str,
         *,
-        method: str,
-        body: bytes,
-        headers: Mapping[str, str],
+        method: str = "GET",
+        body: bytes = b"",
+        headers: Mapping[str, str] | None = None,
         timeout_seconds: float,
         body_bytes_max: int,
     ) -> HttpAnswer:
         """Return the answer of the member at `url`. Raise OSError."""
         parts = urlsplit(url)
-        host = parts.hostname or ""
+        host, fields = parts.hostname or "", headers or {}
         answer: asyncio.Future[HttpAnswer] = loop.create_future()
 
         def arrive() -> None:
@@ -63,7 +63,7 @@ class HttpNetwork:
                 loop.enter(fail)
                 return
             there, application = found
-            there.enter(lambda: there.create_task(self._serve(application, parts.path, method, body, headers, respond)))
+            there.enter(lambda: there.create_task(self._serve(application, parts.path, method, body, fields, respond)))
 
         def respond(result: HttpAnswer) -> None:
             if not self._is_cut(self._find(host)[0], sender):

@@ -88,9 +88,7 @@ class VirtualClusterClient:
             self._machine.address,
             self._loop,
             url,
-            method="GET",
             body=body,
-            headers={},
             timeout_seconds=timeout_seconds or CALL_SECONDS_MAX,
             body_bytes_max=BODY_BYTES_MAX,
         )

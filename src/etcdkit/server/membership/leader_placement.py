@@ -172,14 +172,7 @@ class LeaderPlacement:
         """Return a member's rank; None if it does not answer."""
         for url in member.peer_urls:
             try:
-                answer = await self._fetch(
-                    url + RANK_PATH,
-                    method="GET",
-                    body=b"",
-                    headers={},
-                    timeout_seconds=ASK_SECONDS_MAX,
-                    body_bytes_max=1024,
-                )
+                answer = await self._fetch(url + RANK_PATH, timeout_seconds=ASK_SECONDS_MAX, body_bytes_max=1024)
             except OSError:
                 continue
             if answer.status == 404:

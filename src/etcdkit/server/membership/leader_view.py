@@ -32,9 +32,9 @@ class PeerFetch(Protocol):
         self,
         url: str,
         *,
-        method: str,
-        body: bytes,
-        headers: dict[str, str],
+        method: str = ...,
+        body: bytes = ...,
+        headers: dict[str, str] = ...,
         timeout_seconds: float,
         body_bytes_max: int,
     ) -> HttpAnswer: ...

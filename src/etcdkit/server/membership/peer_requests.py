@@ -87,12 +87,7 @@ class PeerVersions:
         for url in member.peer_urls:
             try:
                 answer = await self._fetch(
-                    f"{url}/version",
-                    method="GET",
-                    body=b"",
-                    headers={},
-                    timeout_seconds=self._timeout_seconds,
-                    body_bytes_max=ANSWER_BYTES_MAX,
+                    f"{url}/version", timeout_seconds=self._timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
                 )
                 version = _object_of(answer.body).get(self._name) if answer.status == 200 else None
             except (OSError, PeerFailed):
@@ -149,7 +144,6 @@ class PeerHashes:
     async def _ask_url(self, url: str, revision: int) -> HashAnswer:
         answer = await self._fetch(
             f"{url}/members/hashkv",
-            method="GET",
             body=json.dumps({"revision": revision}, separators=(",", ":")).encode(),
             headers=self._headers,
             timeout_seconds=self._timeout_seconds,
@@ -206,12 +200,7 @@ class PromotionForwarding:
 
     async def _ask(self, url: str, headers: dict[str, str], timeout_seconds: float) -> tuple[Member, ...]:
         answer = await self._fetch(
-            url,
-            method="POST",
-            body=b"",
-            headers=headers,
-            timeout_seconds=timeout_seconds,
-            body_bytes_max=ANSWER_BYTES_MAX,
+            url, method="POST", headers=headers, timeout_seconds=timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
         )
         if answer.status == 408:
             raise Timeout

@@ -94,12 +94,7 @@ class V2Agreement:
         for url in member.peer_urls:
             try:
                 answer = await self._fetch(
-                    url + V2_INDEX_PATH,
-                    method="GET",
-                    body=b"",
-                    headers={},
-                    timeout_seconds=ASK_SECONDS_MAX,
-                    body_bytes_max=ANSWER_BYTES_MAX,
+                    url + V2_INDEX_PATH, timeout_seconds=ASK_SECONDS_MAX, body_bytes_max=ANSWER_BYTES_MAX
                 )
             except OSError:
                 continue
