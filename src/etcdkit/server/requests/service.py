@@ -15,15 +15,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, Final
 
-from etcdkit.base.errors import (
-    EtcdError,
-    InvalidAuthToken,
-    NoSpace,
-    RequestTooLarge,
-    RequestTooManyRequests,
-    Stopped,
-    Timeout,
-)
+from etcdkit.base.errors import EtcdError, InvalidAuthToken, NoSpace, RequestTooLarge, RequestTooManyRequests, Stopped
 from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
@@ -67,14 +59,11 @@ class Service:
         request_bytes_max: int,
         timeout_seconds: float,
         prefers_revocations: bool = False,
-        permissions: Permissions | None = None,
-        waiting: dict[int, int] | None = None,
-        timeout_reasons: TimeoutReasons | None = None,
+        permissions: Permissions,
+        waiting: dict[int, int],
+        timeout_reasons: TimeoutReasons,
     ) -> None:
-        """`waiting` gets the call id of each waiting request by its request id, oldest first.
-
-        Without `timeout_reasons`, all timeouts get the same error.
-        """
+        """`waiting` gets the call id of each waiting request by its request id, oldest first."""
         self._responses = responses
         self._reads = reads
         self._loop = loop
@@ -91,7 +80,7 @@ class Service:
         self._permissions = permissions
         self._encoder = InternalEncoder()
         self._encode = self._encoder.encode
-        self._waiting: dict[int, int] = {} if waiting is None else waiting
+        self._waiting = waiting
         # For the requests between two calls of `expire`: (earliest arrival, deadline, newest request id), oldest first.
         self._deadlines: list[tuple[float, float, int]] = []
         self._looked_at = loop.time()  # the last call of `expire`
@@ -225,7 +214,7 @@ class Service:
 
     def _own_auth_info(self) -> AuthInfo | None:
         """Return the auth info for the member's own proposals: root. None while authentication is off."""
-        return None if self._permissions is None else self._permissions.auth.own_auth_info
+        return self._permissions.auth.own_auth_info
 
     # -- called by the raft loop
 
@@ -243,8 +232,7 @@ class Service:
     # -- called by the server
 
     def on_leader_change(self, leader_id: int) -> None:
-        if self._timeout_reasons is not None:
-            self._timeout_reasons.on_leader_change(leader_id, self._loop.time())
+        self._timeout_reasons.on_leader_change(leader_id, self._loop.time())
 
     def refuse_all(self) -> None:
         """Refuse new requests. Waiting ones get no result, only an error later, because their outcome is unknown."""
@@ -258,7 +246,7 @@ class Service:
         expired: list[tuple[int, Result]] = []
         while self._deadlines and self._deadlines[0][1] <= now:
             began, deadline, newest = self._deadlines.pop(0)
-            error = self._timeout_error(began, deadline - self._timeout_seconds)
+            error = self._timeout_reasons.find(began, deadline - self._timeout_seconds)
             late = {known for known in self._waiting if known <= newest}
             never_proposed = self._raft_loop.withdraw(late)
             for request_id in sorted(late):
@@ -270,9 +258,6 @@ class Service:
         self.proposals_failed += len(expired)
         if expired:
             self._responses.deliver(expired)
-
-    def _timeout_error(self, began: float, noticed: float) -> EtcdError:
-        return Timeout() if self._timeout_reasons is None else self._timeout_reasons.find(began, noticed)
 
     @property
     def is_stopped(self) -> bool:
