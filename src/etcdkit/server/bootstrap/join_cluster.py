@@ -54,17 +54,8 @@ class RemoteCluster:
 
     def __str__(self) -> str:
         """Return the text that Go prints."""
-        members = " ".join(map(_go_text, self.members))
+        members = " ".join(f"&{member.go_text()}" for member in self.members)
         return f"{{ClusterID:{format_id(self.cluster_id)} Members:[{members}] RemovedMemberIDs:[]}}"
-
-
-def _go_text(member: Member) -> str:
-    peer_urls, client_urls = " ".join(member.peer_urls), " ".join(member.client_urls)
-    return (
-        f"&{{ID:{format_id(member.id)} "
-        f"RaftAttributes:{{PeerURLs:[{peer_urls}] IsLearner:{str(member.is_learner).lower()}}} "
-        f"Attributes:{{Name:{member.name} ClientURLs:[{client_urls}]}}}}"
-    )
 
 
 async def is_bootstrapped(members: Sequence[Member], member_id: int, ask: Ask = fetch) -> bool:

@@ -143,7 +143,7 @@ class Reconfiguration:
 
     def _check_adding(self, newcomer: Member) -> None:
         members = self._membership.get_members()
-        requested = {"requested_member_add": _describe(newcomer)}
+        requested = {"requested_member_add": newcomer.go_text()}
         count = count_if_added(members)
         if not newcomer.is_learner and not count.is_enough:
             self._warn_of_quorum("add", count)
@@ -284,12 +284,3 @@ class Reconfiguration:
         for future in self._waiting.values():
             if not future.done():
                 future.set_exception(Stopped())
-
-
-def _describe(member: Member) -> str:
-    """Return the member as Go's %+v prints it."""
-    urls, client_urls = " ".join(member.peer_urls), " ".join(member.client_urls)
-    return (
-        f"{{ID:{format_id(member.id)} RaftAttributes:{{PeerURLs:[{urls}] IsLearner:{str(member.is_learner).lower()}}} "
-        f"Attributes:{{Name:{member.name} ClientURLs:[{client_urls}]}}}}"
-    )

@@ -33,6 +33,14 @@ class Member:
     def as_voter(self) -> Member:
         return replace(self, is_learner=False)
 
+    def go_text(self) -> str:
+        """Return the member as Go's %+v prints it."""
+        urls, client_urls = " ".join(self.peer_urls), " ".join(self.client_urls)
+        return (
+            f"{{ID:{self.id:x} RaftAttributes:{{PeerURLs:[{urls}] IsLearner:{str(self.is_learner).lower()}}} "
+            f"Attributes:{{Name:{self.name} ClientURLs:[{client_urls}]}}}}"
+        )
+
     def to_json(self) -> str:
         """Return the whole member: the value of the `members` bucket and the context of a configuration change."""
         return _dump({"id": self.id} | self._raft_attributes() | self._attributes())
