@@ -24,6 +24,7 @@ from etcdkit.api.v2.exchange import (
     UNAUTHORIZED_TEXT,
     HttpResponse,
     Refusal,
+    json_line_response,
     message_response,
     method_refusal,
     text_refusal,
@@ -87,7 +88,7 @@ class AuthHandler:
 
     async def _switch(self, method: str) -> HttpResponse:
         if method == "GET":
-            return _json_response(200, f'{{"enabled":{"true" if self._store.is_enabled else "false"}}}')
+            return json_line_response(200, f'{{"enabled":{"true" if self._store.is_enabled else "false"}}}')
         await (self._store.enable() if method == "PUT" else self._store.disable())
         return HttpResponse(200, JSON_FIELD)
 
@@ -97,7 +98,7 @@ class AuthHandler:
         names = self._store.list_users()
         _check_query(request)
         users = ",".join([self._show_user(name, is_strict=False) for name in names])
-        return _json_response(200, f'{{"users":{f"[{users}]" if names else "null"}}}')
+        return json_line_response(200, f'{{"users":{f"[{users}]" if names else "null"}}}')
 
     def _show_user(self, name: str, *, is_strict: bool) -> str:
         """Return a user with the permissions of its roles. Raise Refusal; if `is_strict`, also for a missing role."""
@@ -115,7 +116,7 @@ class AuthHandler:
         if request.method == "GET":
             self._store.get_user(name)
             _check_query(request)
-            return _json_response(200, self._show_user(name, is_strict=True))
+            return json_line_response(200, self._show_user(name, is_strict=True))
         if request.method == "DELETE":
             await self._store.delete_user(name)
             return HttpResponse(200, JSON_FIELD)
@@ -132,7 +133,7 @@ class AuthHandler:
         else:
             user, is_new = await self._store.create_or_change_user(user)
         user.password = ""
-        return _json_response(201 if is_new else 200, encode_user(user))
+        return json_line_response(201 if is_new else 200, encode_user(user))
 
     # ---- roles
 
@@ -140,11 +141,11 @@ class AuthHandler:
         names = self._store.list_roles()
         _check_query(request)
         roles = ",".join([encode_role(self._store.get_role(name)) for name in names])
-        return _json_response(200, f'{{"roles":[{roles}]}}')
+        return json_line_response(200, f'{{"roles":[{roles}]}}')
 
     async def _handle_role(self, name: str, request: HttpRequest) -> HttpResponse:
         if request.method == "GET":
-            return _json_response(200, encode_role(self._store.get_role(name)))
+            return json_line_response(200, encode_role(self._store.get_role(name)))
         if request.method == "DELETE":
             await self._store.delete_role(name)
             return HttpResponse(200, JSON_FIELD)
@@ -153,10 +154,10 @@ class AuthHandler:
             raise Refusal(message_response(400, "Role JSON name does not match the name in the URL"))
         if all(change is None or change.is_empty() for change in (role.grant, role.revoke)):
             await self._store.create_role(role)
-            return _json_response(201, encode_role(role))
+            return json_line_response(201, encode_role(role))
         if not role.permissions.is_empty():
             raise Refusal(message_response(400, "Role JSON contains both permissions and grant/revoke"))
-        return _json_response(200, encode_role(await self._store.change_role(role)))
+        return json_line_response(200, encode_role(await self._store.change_role(role)))
 
 
 def _read_body(request: HttpRequest, read: Callable[[str], T]) -> T:
@@ -172,7 +173,3 @@ def _read_body(request: HttpRequest, read: Callable[[str], T]) -> T:
 def _check_query(request: HttpRequest) -> None:
     """Raise FormError if the query is invalid. Its parameters have no effect, but etcd refuses invalid ones."""
     parse_form(request.method, request.query, "", b"")
-
-
-def _json_response(status: int, text: str) -> HttpResponse:
-    return HttpResponse(status, JSON_FIELD, text.encode() + b"\n")

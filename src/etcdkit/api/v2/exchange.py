@@ -28,6 +28,10 @@ class Refusal(Exception):
         self.response = response
 
 
+def json_line_response(status: int, text: str) -> HttpResponse:
+    return HttpResponse(status, JSON_FIELD, text.encode() + b"\n")
+
+
 def message_response(status: int, message: str) -> HttpResponse:
     """Return an error in the form that all paths except /v2/keys use. Upstream: httptypes.HTTPError."""
     return HttpResponse(status, JSON_FIELD, f'{{"message":{encode_string(message)}}}'.encode())

@@ -14,14 +14,14 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from etcdkit.api.gateway.go_json import JsonError, Number, parse_whole
+from etcdkit.api.gateway.go_json import JsonError, Number, kind_name, parse_whole
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
 from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.exchange import (
-    JSON_FIELD,
     UNAUTHORIZED_TEXT,
     HttpResponse,
     Refusal,
+    json_line_response,
     message_response,
     method_refusal,
     text_refusal,
@@ -101,13 +101,13 @@ class MembersHandler:
     def _show(self, name: str) -> HttpResponse:
         if not name:
             members = ",".join(map(_encode_member, self._membership.get_members()))
-            return _json_response(200, f'{{"members":[{members}]}}')
+            return json_line_response(200, f'{{"members":[{members}]}}')
         if name != "leader":
             return message_response(404, "Not found")
         leader = self._membership.find_member(self._leader.leader_id)
         if leader is None:
             return message_response(503, "During election")
-        return _json_response(200, _encode_member(leader))
+        return json_line_response(200, _encode_member(leader))
 
     async def _change(self, request: HttpRequest, name: str) -> HttpResponse:
         """Add, remove or update a member. Raise Refusal, EtcdError."""
@@ -133,7 +133,7 @@ class MembersHandler:
             newcomer, _ = await self._reconfiguration.add_member(urls, is_learner=False)
         except (MemberExist, PeerURLExist) as error:
             raise Refusal(message_response(409, _CONFLICTS[type(error)])) from None
-        return _json_response(201, _encode_member(newcomer))
+        return json_line_response(201, _encode_member(newcomer))
 
     async def _update(self, member_id: int, urls: Sequence[str]) -> None:
         try:
@@ -172,13 +172,7 @@ def _find_peer_urls(value: object) -> list[str]:
 
 
 def _kind(value: object) -> str:
-    if isinstance(value, Number):
-        return "number"
-    if isinstance(value, str):
-        return "string"
-    if isinstance(value, bool):
-        return "bool"
-    return "array" if isinstance(value, list) else "object"
+    return "number" if isinstance(value, Number) else kind_name(value)
 
 
 def _read_id(name: str) -> int:
@@ -196,7 +190,3 @@ def _encode_member(member: Member) -> str:
         f'{{"id":"{format_id(member.id)}","name":{encode_string(member.name)},'
         f'"peerURLs":[{peer_urls}],"clientURLs":[{client_urls}]}}'
     )
-
-
-def _json_response(status: int, text: str) -> HttpResponse:
-    return HttpResponse(status, JSON_FIELD, text.encode() + b"\n")
