@@ -10,9 +10,6 @@ MemberId = NewType("MemberId", int)
 ClusterId = NewType("ClusterId", int)
 Term = NewType("Term", int)
 Index = NewType("Index", int)
-Revision = NewType("Revision", int)
-LeaseId = NewType("LeaseId", int)
-RequestId = NewType("RequestId", int)
 
 NO_MEMBER: Final = MemberId(0)
 

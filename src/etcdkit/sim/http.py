@@ -9,15 +9,13 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
-from typing import Any, Final
+from typing import Any
 from urllib.parse import urlsplit
 
 from etcdkit.sim.clock import ProcessLoop, Schedule
 from etcdkit.transport.http1.fetch import HttpAnswer
 
 Application = Callable[[Any, Any, Any], Awaitable[None]]
-# How long a connection to a member that is down takes to fail.
-REFUSED_SECONDS: Final = 0.001
 
 
 class HttpNetwork:

@@ -12,7 +12,6 @@ from typing import Final
 
 from etcdkit.base.behavior import BEHAVIORS
 
-TICK_SECONDS: Final = 0.1
 # Share of runs with a single member.
 ALONE_SHARE: Final = 0.07
 # One of so many seeds has --auto-join: those that end in 9.

@@ -41,7 +41,6 @@ class VirtualWal:
         self._terms = {entry.index: entry.term for entry in log.contents.entries} | {start.index: start.term}
         self.tear: int | None = None  # steps until the process is killed; None: it is not
         self.spent_seconds = 0.0  # total time of syncs, for the raft loop's stopwatch
-        self.synced_count = 0
 
     # -- encoding
 
@@ -97,7 +96,6 @@ class VirtualWal:
         self._survive()
         if not self._faults.skips_sync:
             self._disk.sync()
-        self.synced_count += 1
 
     def close(self) -> None:
         """Sync what is written, as storage.wal.Wal.close does."""

@@ -17,7 +17,6 @@ from etcdkit.state.v2store.codec import encode_string
 
 # Far more than people write by hand; scanning takes ten times as long as parsing.
 SCANNED_CHARACTERS_MAX: Final = 64 * 1024
-WHITE: Final = " \t\r\n"
 
 _EARLY_END: Final = "unexpected EOF"
 _BEGINNING: Final = "looking for beginning of value"

@@ -27,7 +27,6 @@ REVISION_INTERVAL_SECONDS: Final = 300.0
 
 class PeriodicCompactor:
     def __init__(self, period_seconds: float, now: float) -> None:
-        self._period_seconds = period_seconds
         self._interval_seconds = min(period_seconds, INTERVAL_SECONDS_MAX)
         self._sample_seconds = self._interval_seconds / SAMPLES_PER_INTERVAL
         # One sample more than a period has: so the oldest is exactly one period old.

@@ -76,7 +76,6 @@ class GrpcServer:
             ping_interval_min=self.limits.ping_interval_seconds_min,
             ping_without_stream=self.limits.ping_without_stream,
         )
-        self._closing = False
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
 
     def connection(self) -> Session:
@@ -98,7 +97,6 @@ class GrpcServer:
 
     def close_gracefully(self, text: str = Stopped.text) -> None:
         """End every call with status 14 (UNAVAILABLE), send GOAWAY, then close."""
-        self._closing = True
         self._sweep_timer.cancel()
         sessions = self.endpoint.sessions()
         for session in sessions:
@@ -112,7 +110,6 @@ class GrpcServer:
 
     def abort(self) -> None:
         """Drop every connection now."""
-        self._closing = True
         self._sweep_timer.cancel()
         for session in self.endpoint.sessions():
             session.abort("the server ends")
