@@ -174,16 +174,26 @@ def split_host_port(host: str) -> tuple[str, str]:
     return name, port
 
 
+def join_host_port(host: str, port: int | str) -> str:
+    """Return `host:port`, with brackets around an IPv6 address."""
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def is_address(host: str) -> bool:
+    """Return whether `host` is an IP address."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
 def check_bind_urls(urls: Iterable[str]) -> None:
     """Raise UrlError if a URL cannot be listened on: its host must be an IP address or localhost."""
     for text in urls:
         url = parse_url(text)
-        if url.is_socket or url.hostname == "localhost":
-            continue
-        try:
-            ipaddress.ip_address(url.hostname)
-        except ValueError:
-            raise UrlError(f"expected IP in URL for binding ({text})") from None
+        if not (url.is_socket or url.hostname == "localhost" or is_address(url.hostname)):
+            raise UrlError(f"expected IP in URL for binding ({text})")
 
 
 def check_host_urls(urls: Iterable[str]) -> None:

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import is_address
 from etcdkit.embed.settings.errors import StartError
 
 CERT_NAME: Final = "cert.pem"
@@ -63,12 +64,7 @@ def _make(hosts: Sequence[str], years: int, *, is_for_peers: bool) -> tuple[byte
     name = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, "etcd")])
     begin = datetime.datetime.now(datetime.UTC).replace(microsecond=0)
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if is_for_peers else [])]
-    names: list[x509.GeneralName] = []
-    for host in hosts:
-        try:
-            names.append(x509.IPAddress(ipaddress.ip_address(host)))
-        except ValueError:
-            names.append(x509.DNSName(host))
+    names = [x509.IPAddress(ipaddress.ip_address(host)) if is_address(host) else x509.DNSName(host) for host in hosts]
     usage = x509.KeyUsage(
         digital_signature=True,
         key_encipherment=True,

@@ -5,16 +5,17 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
+from etcdkit.base.urls import join_host_port
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
+ResultT = TypeVar("ResultT")
 
 # Go's default for connections that it opens: a host that vanished is noticed in about three minutes.
 KEEPALIVE_SECONDS: Final = 15
@@ -24,16 +25,9 @@ class DialFailed(Exception):
     """The member cannot be reached; `str()` is Go's text."""
 
 
-def join_host_port(host: str, port: int) -> str:
-    """Return `host:port`, with brackets around an IPv6 address."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-
-
 async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, seconds_max: float) -> ProtocolT:
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
-    with _as_dial_failed(host, port):
-        async with asyncio.timeout(seconds_max):
-            transport, protocol = await connect_tcp(factory, host, port)
+    transport, protocol = await _wait_dial(connect_tcp(factory, host, port), host, port, seconds_max)
     sock = transport.get_extra_info("socket")
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
@@ -43,15 +37,13 @@ async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, second
 
 async def probe(host: str, port: int, *, seconds_max: float) -> None:
     """Open a connection and close it again. Raise DialFailed."""
-    with _as_dial_failed(host, port):
-        async with asyncio.timeout(seconds_max):
-            await connect_tcp(_Closing, host, port)
+    await _wait_dial(connect_tcp(_Closing, host, port), host, port, seconds_max)
 
 
-@contextmanager
-def _as_dial_failed(host: str, port: int) -> Iterator[None]:
+async def _wait_dial(attempt: Awaitable[ResultT], host: str, port: int, seconds_max: float) -> ResultT:
     try:
-        yield
+        async with asyncio.timeout(seconds_max):
+            return await attempt
     except HandshakeFailed as error:
         raise DialFailed(f"{join_host_port(host, port)}: {error}") from None
     except (OSError, UnicodeError) as error:
@@ -74,6 +66,4 @@ class CertificateCheck:
     async def check(self, host: str, port: int, server_name: str, *, seconds_max: float) -> None:
         """Raise DialFailed unless the server has a trusted certificate for `server_name`."""
         client = TlsClient(self._credentials, loop=asyncio.get_running_loop())
-        with _as_dial_failed(host, port):
-            async with asyncio.timeout(seconds_max):
-                await client.connect(host, port, _Closing, name=server_name)
+        await _wait_dial(client.connect(host, port, _Closing, name=server_name), host, port, seconds_max)

@@ -17,9 +17,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import join_host_port
 from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.proxy.dialing import CertificateCheck, DialFailed, join_host_port, probe
+from etcdkit.proxy.dialing import CertificateCheck, DialFailed, probe
 from etcdkit.transport.tls.credentials import TlsFilesError
 
 # Upstream's limit for each endpoint that is tried.

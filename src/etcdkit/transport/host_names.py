@@ -1,27 +1,17 @@
-"""TCP connections from an event loop to servers, whose host names may take long to look up.
-
-A look-up cannot be cancelled, and the event loop has only a few threads for them. A missing peer is dialled several
-times a second, so its look-ups would queue up, and those of the other peers and the end of the process would wait
-behind them. So each name has at most one look-up at a time, on a daemon thread of its own.
-"""
+"""Look-ups and TCP connections in an event loop. The loop's own look-ups are not used: see `dial.lookup`."""
 
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from dataclasses import dataclass
+from functools import partial
 from typing import Any, TypeVar
 
-from etcdkit.base.numeric_host import is_numeric_host
-from etcdkit.transport.dial.lookup import find_places
+from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
 ResultT = TypeVar("ResultT")
-
-# By loop as well: a forked process has none of its parent's threads.
-_running: dict[tuple[asyncio.AbstractEventLoop, Callable[[], object]], Future[Any]] = {}
 
 
 async def connect_tcp(
@@ -42,43 +32,27 @@ async def connect_tcp(
 
 
 async def find_addresses(host: str) -> list[str]:
-    """Raise OSError; UnicodeError for a name such as a..b."""
-    return [host] if is_numeric_host(host) else await look_up(asyncio.get_running_loop(), _FindAddresses(host))
+    """Return what to give to `create_connection`, in the system's order. Raise OSError; UnicodeError for a..b."""
+    if is_numeric_host(host):
+        return [host]
+    # A link-local address needs its interface, and uvloop keeps that only if it looks the name up itself.
+    places = await look_up(partial(find_places, host, None))
+    return list(dict.fromkeys(host if any(place[3:]) else str(place[0]) for _, place in places))
 
 
-@dataclass(frozen=True, slots=True)
-class _FindAddresses:
-    host: str
-
-    def __call__(self) -> list[str]:
-        places = [place for _, place in find_places(self.host, None)]
-        # A link-local address needs its interface, and uvloop keeps that only if it looks the name up itself.
-        return list(dict.fromkeys(self.host if any(place[3:]) else str(place[0]) for place in places))
+async def resolve(host: str) -> list[str]:
+    """Return the IP addresses of a host; as in Go, those of IPv4 first. Raise OSError; UnicodeError for a..b."""
+    places = await look_up(partial(find_places, host, None))
+    return sorted((str(place[0]) for _, place in places), key=lambda address: ":" in address)
 
 
-def look_up(loop: asyncio.AbstractEventLoop, job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
-    """Run `job` on a thread, or wait for an equal job that is running."""
-    key = loop, job
-    if (shared := _running.get(key)) is not None:
-        return asyncio.wrap_future(shared, loop=loop)
-    result: Future[ResultT] = Future()
-    result.set_running_or_notify_cancel()  # so a caller that gives up does not cancel it for the others
+def look_up(job: partial[ResultT]) -> asyncio.Future[ResultT]:
+    """Return the future result of a job of `dial.lookup`."""
+    future: Future[ResultT] = Future()
+    future.set_running_or_notify_cancel()  # a caller that gives up cannot cancel it
 
-    def run() -> None:
-        try:
-            try:
-                found = job()
-            finally:
-                del _running[key]
-        except Exception as error:
-            result.set_exception(error)
-        else:
-            result.set_result(found)
+    def report(outcome: Any) -> None:
+        (future.set_exception if isinstance(outcome, Exception) else future.set_result)(outcome)
 
-    _running[key] = result
-    try:
-        threading.Thread(target=run, name="name look-up", daemon=True).start()
-    except RuntimeError as error:
-        del _running[key]
-        result.set_exception(OSError(f"lookup: {error}"))
-    return asyncio.wrap_future(result, loop=loop)
+    start_lookup(job, report, may_block=False)
+    return asyncio.wrap_future(future)

@@ -27,6 +27,7 @@ import stat
 from typing import Final
 
 from etcdkit.transport.acceptor import Acceptor, Factory
+from etcdkit.transport.dial.lookup import find_places
 
 # The kernel lowers it to net.core.somaxconn, which is what Go asks for.
 BACKLOG: Final = 65_535
@@ -162,10 +163,8 @@ class Listener:
             if socket.has_dualstack_ipv6():
                 return socket.AF_INET6, ("::", self._port)
             return socket.AF_INET, ("0.0.0.0", self._port)
-        found = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
         # Go listens on the IPv4 address of a name that has both kinds.
-        found.sort(key=lambda entry: entry[0] != socket.AF_INET)
-        family, _, _, _, address = found[0]
+        family, address = min(find_places(self._host, self._port), key=lambda place: place[0] != socket.AF_INET)
         return family, (str(address[0]), int(address[1]))
 
 

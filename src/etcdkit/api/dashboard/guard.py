@@ -18,6 +18,7 @@ from ipaddress import ip_address
 from typing import Final, NamedTuple
 
 from etcdkit.api.ops.host_name import host_name
+from etcdkit.base.urls import is_address
 
 HEADER: Final = "x-etcd-dashboard"
 # What a member expects in the header.
@@ -63,7 +64,7 @@ def is_safe_host(host: str, names: frozenset[str]) -> bool:
     An attacker can let their own name point to this machine, but no address and no `localhost`.
     """
     name = host_name(host)
-    return name == "localhost" or name in names or _is_address(name)
+    return name == "localhost" or name in names or is_address(name)
 
 
 def is_loopback(address: str) -> bool:
@@ -76,11 +77,3 @@ def is_loopback(address: str) -> bool:
         return False
     mapped = getattr(found, "ipv4_mapped", None)
     return (mapped or found).is_loopback
-
-
-def _is_address(name: str) -> bool:
-    try:
-        ip_address(name)
-    except ValueError:
-        return False
-    return True

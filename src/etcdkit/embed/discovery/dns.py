@@ -12,7 +12,6 @@ Upstream: client/pkg/srv, Config.GetDNSClusterNames.
 
 from __future__ import annotations
 
-import asyncio
 import io
 import logging
 from contextlib import suppress
@@ -20,11 +19,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import parse_url
+from etcdkit.base.urls import is_address, join_host_port, parse_url
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
-from etcdkit.server.bootstrap.url_match import is_address
+from etcdkit.transport.host_names import resolve
 
 if TYPE_CHECKING:
     from dns.asyncresolver import Resolver
@@ -111,7 +110,7 @@ async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> 
         except LookupFailed as error:
             fault = str(error)
             continue
-        url = f"{scheme}://{_join(target)}"
+        url = f"{scheme}://{join_host_port(target.host, target.port)}"
         own = advertised.get(address)
         if own is not None and parse_url(own).scheme != scheme:
             fault = f"bootstrap at {url} from DNS for {service} has scheme mismatch with expected peer {own}"
@@ -121,11 +120,6 @@ async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> 
     if not parts:
         raise LookupFailed(fault or "no records")
     return parts
-
-
-def _join(target: SrvTarget) -> str:
-    host = f"[{target.host}]" if ":" in target.host else target.host
-    return f"{host}:{target.port}"
 
 
 def _names_to_try(resolver: Resolver, name: str) -> list[str]:
@@ -208,11 +202,8 @@ class Dns:
 
         try:
             if self._resolver is None or is_address(host):
-                found = await asyncio.get_running_loop().getaddrinfo(host, port, type=1, proto=6)
-                addresses = [str(each[4][0]) for each in found]
-            else:
-                answer = await self._resolver.resolve_name(host, lifetime=self._seconds_max)
-                addresses = list(answer.addresses())
+                return (await resolve(host))[0], port
+            answer = await self._resolver.resolve_name(host, lifetime=self._seconds_max)
         except (dns.exception.DNSException, OSError) as error:
             raise LookupFailed(f"lookup {host}: {str(error) or type(error).__name__}") from None
-        return sorted(addresses, key=lambda address: ":" in address)[0], port
+        return min(answer.addresses(), key=lambda address: ":" in address), port

@@ -12,7 +12,8 @@ from typing import Final
 
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, join_host_port, probe
+from etcdkit.base.urls import join_host_port
+from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.proxy.gateway.tunnel import TunnelEnd
 

@@ -14,14 +14,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info
-from etcdkit.base.urls import UrlError, parse_url, split_host_port
+from etcdkit.base.urls import UrlError, join_host_port, parse_url, split_host_port
 from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
-from etcdkit.proxy.dialing import CertificateCheck, join_host_port
+from etcdkit.proxy.dialing import CertificateCheck
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
 from etcdkit.proxy.gateway.gateway import TcpGateway
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
+from etcdkit.transport.host_names import resolve
 from etcdkit.transport.listener import PORT_MAX, Listener
 from etcdkit.transport.tls.credentials import TlsFilesError
 
@@ -145,7 +146,6 @@ async def _resolve(host: str, complaint: str) -> list[str]:
     if not host:
         raise WrongAddress(complaint)
     try:
-        found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        return await resolve(host)
     except (OSError, UnicodeError):
         raise WrongAddress(complaint) from None
-    return [str(entry[4][0]) for entry in found]

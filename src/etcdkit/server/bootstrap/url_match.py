@@ -6,11 +6,13 @@ Upstream: pkg/netutil.URLStringsEqual.
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import json
 from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import urlsplit
+
+from etcdkit.base.urls import is_address, join_host_port
+from etcdkit.transport.host_names import resolve
 
 # Upstream's timeout for resolving names.
 RESOLVE_SECONDS_MAX: Final = 30.0
@@ -56,21 +58,8 @@ async def _resolve(url: str) -> str:
     if not has_host_name(url):
         return url
     parts = urlsplit(url)
-    host, port = parts.hostname or "", parts.port
-    found = await asyncio.get_running_loop().getaddrinfo(host, port, type=1, proto=6)
-    # Like Go, prefer IPv4 if a name has both.
-    address = sorted((str(each[4][0]) for each in found), key=lambda address: ":" in address)[0]
-    shown = f"[{address}]" if ":" in address else address
-    return f"{parts.scheme}://{shown}:{port}"
-
-
-def is_address(host: str) -> bool:
-    """Return whether `host` is an IP address."""
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
+    addresses = await resolve(parts.hostname or "")
+    return f"{parts.scheme}://{join_host_port(addresses[0], str(parts.port))}"
 
 
 def _sorted(urls: Sequence[str], resolved: Mapping[str, str]) -> list[tuple[str, str]]:

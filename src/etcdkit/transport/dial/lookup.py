@@ -1,10 +1,59 @@
-"""Looks host names up. `host_names` does that for an event loop, and `grpc.dial` for the blocking client."""
+"""Looks host names up. `host_names` waits for that in an event loop, and `grpc.dial` in the blocking client.
 
+A look-up has no timeout and cannot be cancelled. A missing server is dialled several times a second, so in a pool of
+threads its look-ups would queue up, and those of other names and the end of the process would wait behind them. So
+each name has at most one look-up at a time, on a daemon thread of its own.
+"""
+
+from __future__ import annotations
+
+import _thread
+import os
 import socket
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
+# The callers that wait for each job. By process as well: a forked one has none of its parent's threads.
+_waiting: dict[object, list[Callable[[Any], None]]] = {}
+_lock = _thread.allocate_lock()
+os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
 
-def find_places(host: str, port: int | str | None) -> list[tuple[int, Any]]:
+
+def is_numeric_host(host: str) -> bool:
+    """Return whether `host` has the form of an IP address, and so needs no look-up. It may still be invalid."""
+    return ":" in host or host.replace(".", "").isdecimal()
+
+
+def find_places(host: str, port: int | str | None) -> list[tuple[socket.AddressFamily, Any]]:
     """Return family and socket address of each address of a host. Block. Raise OSError; UnicodeError for a..b."""
     found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
+
+
+def start_lookup(job: partial[Any], report: Callable[[Any], None], *, may_block: bool) -> None:
+    """Run `job` on a thread, or join an equal job that is running. That thread reports the result, or the exception."""
+    import threading  # etcdctl with an IP address starts without it
+
+    def finish(outcome: object) -> None:
+        with _lock:
+            reports = _waiting.pop(key)
+        for each in reports:
+            each(outcome)
+
+    def run() -> None:
+        try:
+            outcome = job()
+        except Exception as error:
+            outcome = error
+        finish(outcome)
+
+    key = os.getpid(), job.func, job.args
+    with _lock:
+        is_running = key in _waiting
+        _waiting.setdefault(key, []).append(report)
+    try:
+        if not is_running:
+            threading.Thread(target=run, name="name look-up", daemon=True).start()
+    except RuntimeError as error:  # no thread can start, for example in an `atexit` function
+        run() if may_block else finish(OSError(f"lookup: {error}"))

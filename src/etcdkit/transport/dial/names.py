@@ -24,12 +24,8 @@ class AlternativeNames(NamedTuple):
 
 def common_name(certificate: Certificate) -> str:
     """Return the subject's common name, or an empty text."""
-    found = ""
-    for group in certificate.get("subject", ()):
-        for key, value in group:
-            if key == "commonName":
-                found = value
-    return found
+    fields = {key: value for group in certificate.get("subject", ()) for key, value in group}
+    return str(fields.get("commonName", ""))
 
 
 def alternative_names(certificate: Certificate) -> AlternativeNames:

@@ -11,8 +11,7 @@ from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from etcdkit.base.numeric_host import is_numeric_host
-from etcdkit.transport.dial.lookup import find_places
+from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.client_call import Address
@@ -32,40 +31,26 @@ class NoPreface(OSError):
     """The connection was made, but ended before the server's first bytes. Without a cause: the server closed it."""
 
 
-def resolve(address: Address) -> Generator[Wait, None, list[tuple[int, Any]]]:
+def resolve(address: Address) -> Generator[Wait, None, list[tuple[socket.AddressFamily, Any]]]:
     """Return family and socket address of each place where the server may be. Raise OSError, UnicodeError."""
     if address.unix_path:
         return [(socket.AF_UNIX, address.unix_path)]
-
-    look_up = partial(find_places, address.host, address.port)
-    return look_up() if is_numeric_host(address.host) else (yield from _in_thread(look_up))
-
-
-def _in_thread(work: Callable[[], Result]) -> Generator[Wait, None, Result]:
-    """Run a call that has no timeout and cannot be cancelled. If nobody waits any more, it ends by itself."""
-    import threading
-
-    results: list[Result] = []
-    errors: list[Exception] = []
+    if is_numeric_host(address.host):
+        return find_places(address.host, address.port)
+    outcomes: list[list[tuple[socket.AddressFamily, Any]] | Exception] = []
     reader, writer = socket.socketpair()
 
-    def run() -> None:
+    def report(outcome: Any) -> None:
+        outcomes.append(outcome)
         with writer, suppress(OSError):  # the reader is closed
-            try:
-                results.append(work())
-            except Exception as error:
-                errors.append(error)
             writer.shutdown(socket.SHUT_WR)  # closing is not enough: a forked process may have a copy
 
     with reader:
-        try:
-            threading.Thread(target=run, name="name look-up", daemon=True).start()
-        except RuntimeError:  # no thread can start, for example in an `atexit` function
-            run()
+        start_lookup(partial(find_places, address.host, address.port), report, may_block=True)
         yield reader, EVENT_READ
-    if errors:
-        raise errors[0]
-    return results[0]
+    if isinstance(outcomes[0], Exception):
+        raise outcomes[0]
+    return outcomes[0]
 
 
 def connect(sock: socket.socket, place: Any) -> Steps:

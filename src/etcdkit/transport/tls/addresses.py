@@ -13,15 +13,15 @@ from __future__ import annotations
 
 import json
 import socket
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from functools import partial
 
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.names import Certificate, alternative_names, is_name_valid
 from etcdkit.transport.tls.connection import TlsRefused
 
 
-def check_address(certificate: Certificate, address: str) -> Callable[[], None] | None:
+def check_address(certificate: Certificate, address: str) -> partial[None] | None:
     """Raise TlsRefused; return None if the address is fine, or the rest of the check, which blocks (DNS)."""
     names = alternative_names(certificate)
     address = address.removeprefix("::ffff:")
@@ -31,20 +31,7 @@ def check_address(certificate: Certificate, address: str) -> Callable[[], None] 
         if not names.dns:
             shown = ", ".join(names.addresses)
             raise TlsRefused(f"x509: certificate is valid for {shown}, not {address}")
-    if names.dns:
-        return _CheckInDns(names.dns, address)
-    return None
-
-
-@dataclass(frozen=True, slots=True)
-class _CheckInDns:
-    """Equal for all connections of one peer, so that they share one thread: see `host_names.look_up`."""
-
-    dns_names: tuple[str, ...]
-    address: str
-
-    def __call__(self) -> None:
-        check_in_dns(self.dns_names, self.address)
+    return partial(check_in_dns, names.dns, address) if names.dns else None
 
 
 def check_in_dns(dns_names: Sequence[str], address: str) -> None:

@@ -23,6 +23,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from etcdkit.transport.dial.names import common_name
@@ -69,7 +70,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
     def _begin(self, first_bytes: bytes) -> None:
         """A server sets `_tls`, and calls `_shake` or waits for `go_on`. A client has set it before."""
 
-    def _check(self) -> Callable[[], None] | None:
+    def _check(self) -> partial[None] | None:
         """Check the other side's certificate. Raise an SSLError, or return the rest of the check, which blocks."""
 
     def _ended(self, error: BaseException | None) -> None:
@@ -155,7 +156,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
                 self._open()
             else:
                 self._raw.pause_reading()
-                look_up(self._loop, later).add_done_callback(self._on_checked)
+                look_up(later).add_done_callback(self._on_checked)
 
     def _on_checked(self, checked: asyncio.Future[None]) -> None:
         """The blocking check has finished."""

@@ -23,6 +23,7 @@ import logging
 import re
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
 from etcdkit.base.log import log_debug, log_warn
@@ -94,11 +95,11 @@ class _Accepted(TlsConnection):
         else:
             self._raw.pause_reading()
 
-    def _check(self) -> Callable[[], None] | None:
+    def _check(self) -> partial[None] | None:
         tls: Any = self._tls
         credentials, serials, certificate = self._server.credentials, tls.context.note_handshake(tls), tls.getpeercert()
         credentials.check_allowed_name(certificate or {})
-        later: Callable[[], None] | None = None
+        later = None
         if self._server.checks_addresses and certificate:
             later = check_address(certificate, str((self.get_extra_info("peername") or ("",))[0]))
         if credentials.revoked is not None and certificate:
