@@ -5,10 +5,16 @@ from __future__ import annotations
 import asyncio
 import socket
 import threading
+from functools import partial
 
 import pytest
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
+from etcdkit.base.urls import Url
+from etcdkit.transport import host_names
+from etcdkit.transport.dial.lookup import find_places
+from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.http1.fetch import connect
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
@@ -40,9 +46,9 @@ def test_a_name_that_hangs_is_looked_up_once_and_holds_up_nothing(monkeypatch, p
         tls = TlsClient(Credentials(TlsSettings(), silent_logger()), loop=asyncio.get_running_loop())
         for _ in range(40):
             with pytest.raises(TimeoutError):
-                await connect(scheme, "hangs.test", port, asyncio.Protocol, tls=tls, dial_seconds=0.001)
-        patient = asyncio.create_task(connect(scheme, "hangs.test", port, asyncio.Protocol, tls=tls))
-        await connect("http", "well.test", port, Closing, tls=None)
+                await connect(Url(scheme, f"hangs.test:{port}", ""), asyncio.Protocol, tls=tls, dial_seconds=0.001)
+        patient = asyncio.create_task(connect(Url(scheme, f"hangs.test:{port}", ""), asyncio.Protocol, tls=tls))
+        await connect(Url("http", f"well.test:{port}", ""), Closing, tls=None)
         assert not patient.done()
         over.set()
         with pytest.raises(socket.gaierror, match="no answer"):
@@ -53,13 +59,34 @@ def test_a_name_that_hangs_is_looked_up_once_and_holds_up_nothing(monkeypatch, p
     assert [thread.daemon for thread in threads] == [True]
 
 
+def test_the_blocking_client_shares_a_look_up_that_hangs(monkeypatch):
+    over, asked = threading.Event(), []
+
+    def look_up(host, *_, **__):
+        over.wait(PATIENCE_SECONDS)
+        asked.append(host)
+        return places("127.0.0.1")
+
+    async def run():
+        found = host_names.look_up(partial(find_places, "slow.test", 1))
+        over.set()
+        return await found
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+    for _ in range(3):
+        with pytest.raises(EtcdError, match="i/o timeout"):
+            BlockingChannel("slow.test:1", connect_timeout=0.01).connect()
+    assert asyncio.run(run()) == [(socket.AF_INET, ("127.0.0.1", 0))]
+    assert asked == ["slow.test"]
+
+
 def test_each_connection_asks_again_and_tries_all_addresses(monkeypatch, port):
     answers = [places("127.0.0.2"), places("127.0.0.2", "127.0.0.1")]
 
     async def run():
         with pytest.raises(ConnectionRefusedError):
-            await connect("http", "moves.test", port, Closing, tls=None)
-        await connect("http", "moves.test", port, Closing, tls=None)
+            await connect(Url("http", f"moves.test:{port}", ""), Closing, tls=None)
+        await connect(Url("http", f"moves.test:{port}", ""), Closing, tls=None)
 
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers.pop(0))
     asyncio.run(run())

@@ -11,6 +11,7 @@ Upstream: server/etcdserver/api/v2discovery, client/v2.
 
 from __future__ import annotations
 
+import asyncio
 import json
 import logging
 from contextlib import suppress
@@ -21,10 +22,10 @@ from urllib.parse import SplitResult, quote, urlencode, urljoin, urlsplit
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.passwords import hide_url_password
-from etcdkit.base.urls import UrlError, parse_url
+from etcdkit.base.urls import SOCKET_SCHEMES, UrlError, parse_url
 from etcdkit.embed.discovery.attempts import BAD_ENDPOINT, BAD_SIZE, DUPLICATE_ID, FULL, SIZE_MAX, Backoff, Refused
-from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
 from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, fetch, split_url
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 
 # Upstream's client.DefaultRequestTimeout.
 REQUEST_SECONDS_MAX: Final = 5.0
@@ -72,8 +73,8 @@ class V2Discovery:
         self._base = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
         self._directory = parts.path.rstrip("/")
         self._proxy = read_proxy(proxy)
-        self._proxy_headers = proxy_authorization(urlsplit(self._proxy))
-        self._dialler = DiscoveryDialler(log)
+        # As in etcd, there are no flags for this: the system's CAs are trusted, or those that SSL_CERT_FILE names.
+        self._tls = TlsClient(Credentials(TlsSettings(), log), loop=asyncio.get_running_loop())
         self._own_name = "" if member_id is None else format_id(member_id)
         self._log = log
         self._backoff = Backoff(log, url=self._base, unit_seconds=backoff_unit_seconds)
@@ -185,8 +186,8 @@ class V2Discovery:
         url = f"{self._base}{quote(path)}?{urlencode(query)}"
         headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
         for _ in range(REDIRECTIONS_MAX):
-            if urlsplit(url).scheme == "http":  # with https the proxy gets them with the CONNECT request
-                headers |= self._proxy_headers
+            if (scheme := urlsplit(url).scheme) in SOCKET_SCHEMES:  # a redirect must not reach this machine's sockets
+                raise Unavailable(f'{url}: unsupported protocol scheme "{scheme}"')
             try:
                 answer = await fetch(
                     url,
@@ -196,7 +197,7 @@ class V2Discovery:
                     timeout_seconds=timeout_seconds,
                     body_bytes_max=ANSWER_BYTES_MAX,
                     proxy=self._proxy,
-                    dial=self._dialler.dial,
+                    tls=self._tls,
                 )
             except HttpFailed as error:
                 raise Unavailable(str(error)) from None

@@ -28,8 +28,9 @@ from etcdkit.api.ops.responses import json_response, only_get
 from etcdkit.base.log import log_info
 from etcdkit.proxy.v2.director import Director, UpstreamEndpoint
 from etcdkit.proxy.v2.metrics import FAILED_GETTING, FAILED_SENDING, ZERO_ENDPOINTS, RequestCounts
-from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream, UpstreamAnswer
+from etcdkit.proxy.v2.upstream import NotSent, ProxiedRequest, Upstream
 from etcdkit.server.metrics.text_format import CONTENT_TYPE
+from etcdkit.transport.http1.client import IncomingAnswer
 
 METRICS_PATH: Final = "/metrics"
 ENDPOINTS_PATH: Final = "/v2/config/local/proxy"
@@ -130,7 +131,7 @@ class V2Proxy:
             text = f"unable to get response from {len(endpoints)} endpoint(s)"
             await self._refuse(text, 502)(scope, receive, send)
             return
-        self.counts.count_handled(request.method, answer.status, monotonic() - started)
+        self.counts.count_handled(request.method, answer.head.status, monotonic() - started)
         try:
             await _pass_back(answer, send)
         except OSError as error:
@@ -139,7 +140,7 @@ class V2Proxy:
         finally:
             answer.close()
 
-    async def _find_answer(self, request: ProxiedRequest, endpoints: list[UpstreamEndpoint]) -> UpstreamAnswer | None:
+    async def _find_answer(self, request: ProxiedRequest, endpoints: list[UpstreamEndpoint]) -> IncomingAnswer | None:
         for endpoint in endpoints:
             try:
                 return await self._upstream.send(endpoint.url, request)
@@ -185,9 +186,9 @@ def _request_of(scope: Scope, body: bytes) -> ProxiedRequest:
     return ProxiedRequest(method=scope["method"], target=target, headers=headers, body=body)
 
 
-async def _pass_back(answer: UpstreamAnswer, send: Send) -> None:
-    headers = [header for header in answer.headers if header[0] not in OWN_FIELDS]
-    start: Message = {"type": "http.response.start", "status": answer.status, "headers": headers}
+async def _pass_back(answer: IncomingAnswer, send: Send) -> None:
+    headers = [header for header in answer.head.fields if header[0] not in OWN_FIELDS]
+    start: Message = {"type": "http.response.start", "status": answer.head.status, "headers": headers}
     await send(start)
     # An empty piece sends the head at once: the first event of a watch may come hours later.
     await send({"type": "http.response.body", "body": b"", "more_body": True})

@@ -1,9 +1,9 @@
 """The HTTP/1.1 client of a member: one connection, which gives each response to a reader as it arrives.
 
     connection.ask(head, reader, body)      the reader gets the response: head, pieces of the body, end
-    answer = await reader.wait()            if the reader is a `WholeAnswer`
+    answer = await reader.wait()            if the reader is an `IncomingAnswer`; it can also be read in pieces
 
-Raft's streams and posts use it (`peer.client`), and so do all single requests (`http1.fetch`).
+Raft's streams and posts use it (`peer.client`), the v2 proxy, and all single requests (`http1.fetch`).
 
 One request at a time. A connection whose request was abandoned is closed, never reused.
 """
@@ -11,17 +11,21 @@ One request at a time. A connection whose request was abandoned is closed, never
 from __future__ import annotations
 
 import asyncio
-import ssl
+from collections import defaultdict
+from collections.abc import Callable
 from math import inf
-from typing import Protocol
+from typing import Final, Protocol
 
 from etcdkit.transport.http1.message import CUT_OFF_TEXT, AnswerParser, HttpAnswer, HttpFailed
+
+# More unread pieces of a response pause its connection, so a slow reader costs little memory. One has at most 256 KiB.
+PIECES_MAX: Final = 2
 
 
 class AnswerReader(Protocol):
     """Receives a response. Exactly one of `on_end` and `on_lost` is called, as the last call."""
 
-    def on_head(self, status: int, headers: dict[str, str]) -> None: ...
+    def on_head(self, head: AnswerParser) -> None: ...
     def on_body(self, data: bytes) -> None: ...
     def on_end(self) -> None: ...
     def on_lost(self, error: Exception) -> None: ...
@@ -34,9 +38,8 @@ class ClientConnection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._reader: AnswerReader | None = None  # Invariant: None if no request is in flight.
         self._parser: AnswerParser | None = None  # Of the last response.
-        self._is_head_told = False
-        self._drained: asyncio.Future[None] | None = None
-        self._is_paused = False
+        self._writable = asyncio.Event()
+        self._writable.set()
         self._lost: asyncio.Future[Exception] = asyncio.get_running_loop().create_future()  # gets the reason
 
     # ---- requests
@@ -64,7 +67,6 @@ class ClientConnection(asyncio.Protocol):
         self._parser = AnswerParser(
             has_body=not head.startswith((b"HEAD ", b"CONNECT ")), body_bytes_max=body_bytes_max
         )
-        self._is_head_told = False
         if not self._transport.is_closing():
             self._transport.write(head + body)
 
@@ -74,16 +76,20 @@ class ClientConnection(asyncio.Protocol):
 
     async def wait_writable(self) -> None:
         """Wait until most of the written data is sent, or the connection is lost."""
-        if self._is_paused and self._transport is not None and not self._transport.is_closing():
-            self._drained = asyncio.get_running_loop().create_future()
-            await self._drained
+        await self._writable.wait()
 
-    async def start_tls(self, context: ssl.SSLContext, host: str | None) -> None:
-        """Continue with TLS, through the tunnel of a proxy. Raise OSError."""
-        if self._transport is None:
+    def hand_over(self, protocol: asyncio.Protocol) -> None:
+        """Give the connection to another protocol: it is the tunnel of a proxy now. Raise HttpFailed."""
+        transport, self._transport = self._transport, None
+        if transport is None:
             raise HttpFailed(CUT_OFF_TEXT)
-        loop = asyncio.get_running_loop()
-        self._transport = await loop.start_tls(self._transport, self, context, server_hostname=host)
+        transport.set_protocol(protocol)
+        protocol.connection_made(transport)
+
+    def set_reading(self, is_wanted: bool) -> None:
+        """Pause or resume reading. A reader that is slower than the server needs that."""
+        if self._transport is not None and is_wanted != self._transport.is_reading():
+            (self._transport.resume_reading if is_wanted else self._transport.pause_reading)()
 
     async def wait_closed(self) -> None:
         await asyncio.shield(self._lost)
@@ -99,17 +105,15 @@ class ClientConnection(asyncio.Protocol):
         self._transport = transport  # type: ignore[assignment]
 
     def pause_writing(self) -> None:
-        self._is_paused = True
+        self._writable.clear()
 
     def resume_writing(self) -> None:
-        self._is_paused = False
-        self._wake_writer()
+        self._writable.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._transport = None
-        self._wake_writer()
-        if not self._lost.done():  # a failed `start_tls` may report it twice
-            self._lost.set_result(exc or EOFError("EOF"))
+        self._writable.set()
+        self._lost.set_result(exc or EOFError("EOF"))
         self._lose(self._lost.result())
 
     def eof_received(self) -> bool:
@@ -124,68 +128,113 @@ class ClientConnection(asyncio.Protocol):
             # A response without a request: later responses could not be matched to their requests.
             self.close()
             return
+        had_head = parser.has_head
         try:
             body = parser.feed(data)
         except HttpFailed as error:
-            self._fail(error)
+            self.close()
+            self._lose(error)
             return
-        if not self._is_head_told and parser.has_head:
-            self._is_head_told = True
-            reader.on_head(parser.status, parser.headers)
+        if parser.has_head and not had_head:
+            reader.on_head(parser)
         # `on_head` may have closed the connection.
         if body and self._reader is reader:
             reader.on_body(body)
         if parser.is_complete and self._reader is reader:
             self._reader = None
+            self.set_reading(True)  # an idle connection must notice that the server closes it
             reader.on_end()
-
-    # ---- ends
-
-    def _fail(self, error: Exception) -> None:
-        self.close()
-        self._lose(error)
 
     def _lose(self, error: Exception) -> None:
         reader, self._reader = self._reader, None
         if reader is not None:
             reader.on_lost(error)
 
-    def _wake_writer(self) -> None:
-        if self._drained is not None and not self._drained.done():
-            self._drained.set_result(None)
+
+class IdleConnections:
+    """Keeps up to `count_max` connections for each URL, until their next request or for `seconds`."""
+
+    def __init__(self, count_max: int, seconds: float) -> None:
+        self._count_max = count_max
+        self._seconds = seconds
+        self._by_url: defaultdict[object, list[tuple[ClientConnection, asyncio.TimerHandle]]] = defaultdict(list)
+
+    def take(self, url: object) -> ClientConnection | None:
+        while self._by_url[url]:
+            connection, timer = self._by_url[url].pop()
+            timer.cancel()
+            if connection.is_usable:
+                return connection
+            connection.close()
+        return None
+
+    def keep(self, url: object, connection: ClientConnection) -> None:
+        """Keep the connection if there is room and it can carry another request; otherwise close it."""
+        idle = self._by_url[url]
+        if connection.is_usable and len(idle) < self._count_max:
+            idle.append((connection, asyncio.get_running_loop().call_later(self._seconds, connection.close)))
+        else:
+            connection.close()
+
+    def close(self) -> None:
+        for url in self._by_url:
+            while connection := self.take(url):
+                connection.close()
 
 
-class WholeAnswer:
-    """Collects a whole response; `wait` returns it."""
+class IncomingAnswer:
+    """A response to read as a whole, or in pieces. Reading raises OSError if it is cut off, invalid or late."""
 
-    def __init__(self) -> None:
-        self._answer: asyncio.Future[HttpAnswer] = asyncio.get_running_loop().create_future()
-        self._status = 0
-        self._headers: dict[str, str] = {}
-        self._body = bytearray()
+    head: AnswerParser  # Set when the first `read` returns.
 
-    async def wait(self) -> HttpAnswer:
-        """Return the response. Raise OSError if the connection is lost, or the response is invalid."""
-        return await self._answer
+    def __init__(
+        self,
+        connection: ClientConnection,
+        *,
+        read_seconds: float | None = None,
+        release: Callable[[ClientConnection], None] = ClientConnection.close,
+    ) -> None:
+        """`read_seconds` limits the wait for each piece. `release` gets the connection at `close`."""
+        self._connection = connection
+        self._read_seconds = read_seconds
+        self._release = release
+        self._pieces: asyncio.Queue[bytes | Exception] = asyncio.Queue()
 
     @property
     def has_come(self) -> bool:
-        """Whether `wait` would return or raise at once."""
-        return self._answer.done()
+        """Whether `read` would return or raise at once."""
+        return not self._pieces.empty()
 
-    def on_head(self, status: int, headers: dict[str, str]) -> None:
-        self._status = status
-        self._headers = headers
+    async def read(self) -> bytes:
+        """Return nothing when the head has arrived; then each piece of the body; then nothing again."""
+        if self._pieces.empty():
+            self._connection.set_reading(True)
+        async with asyncio.timeout(self._read_seconds):
+            piece = await self._pieces.get()
+        if isinstance(piece, Exception):
+            raise piece
+        return piece
+
+    async def wait(self) -> HttpAnswer:
+        """Return the whole response."""
+        body = bytearray(await self.read())
+        while piece := await self.read():
+            body += piece
+        return HttpAnswer(self.head.status, self.head.headers, bytes(body))
+
+    def close(self) -> None:
+        self._release(self._connection)
+
+    def on_head(self, head: AnswerParser) -> None:
+        self.head = head
+        self._pieces.put_nowait(b"")
 
     def on_body(self, data: bytes) -> None:
-        self._body += data
+        self._connection.set_reading(self._pieces.qsize() < PIECES_MAX)
+        self._pieces.put_nowait(data)
 
     def on_end(self) -> None:
-        if not self._answer.done():
-            self._answer.set_result(HttpAnswer(self._status, self._headers, bytes(self._body)))
+        self._pieces.put_nowait(b"")
 
     def on_lost(self, error: Exception) -> None:
-        if not self._answer.done():
-            self._answer.set_exception(HttpFailed(CUT_OFF_TEXT) if isinstance(error, EOFError) else error)
-            # If the caller is gone, this avoids asyncio's warning about an error that was never read.
-            self._answer.exception()
+        self._pieces.put_nowait(HttpFailed(CUT_OFF_TEXT) if isinstance(error, EOFError) else error)

@@ -6,6 +6,7 @@
 The caller gets a response of limited size within the timeout, or an OSError: a refused or cut connection, TimeoutError,
 HttpFailed for a response that is invalid or too large. Redirects are not followed, and the caller checks the status.
 
+An HTTP proxy gets the whole URL of an `http` request. For `https` it gets a CONNECT, and TLS runs through this tunnel.
 In `unix://name:port/path` the part before the path names the socket, as for Go's members; `unixs` is with TLS.
 
 These requests take some milliseconds in hours, so connections are not reused.
@@ -14,26 +15,27 @@ These requests take some milliseconds in hours, so connections are not reused.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Final, TypeVar
-from urllib.parse import SplitResult, urlsplit
+import base64
+from collections.abc import Callable, Mapping
+from functools import partial
+from http import HTTPStatus
+from typing import Any, Final, TypeVar, cast
+from urllib.parse import SplitResult, unquote, urlsplit
 
+from etcdkit.base.urls import SOCKET_SCHEMES, Url, join_host_port
 from etcdkit.transport.host_names import connect_tcp
-from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
 from etcdkit.transport.http1.message import HttpAnswer, HttpFailed
 from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import TlsClient
 
-__all__ = ["HttpAnswer", "HttpFailed", "connect", "fetch", "open_streams", "split_url"]
+__all__ = ["HttpAnswer", "HttpFailed", "connect", "fetch", "server_of", "split_url"]
 
 # Enough for a thousand members with long URLs; other responses (hashes, leases) have a few hundred bytes.
 BODY_BYTES_MAX: Final = 1024 * 1024
 PORTS: Final = {"http": 80, "https": 443}
-SECURE_SCHEMES: Final = ("https", "unixs")
-SOCKET_SCHEMES: Final = ("unix", "unixs")
 
 ProtocolT = TypeVar("ProtocolT", bound=asyncio.Protocol)
-Dial = Callable[[SplitResult, SplitResult], Awaitable[ClientConnection]]
 
 
 async def fetch(
@@ -46,26 +48,27 @@ async def fetch(
     body_bytes_max: int = BODY_BYTES_MAX,
     tls: TlsClient | None = None,
     proxy: str = "",
-    dial: Dial | None = None,
 ) -> HttpAnswer:
     """Send one request and return its response, whatever its status. Raise OSError if there is none.
 
-    `https` needs `tls`. `proxy` is the URL of an HTTP proxy. `dial` opens the connection instead of this module, as
-    `https` through a proxy needs; it gets the server (the proxy, if there is one) and the target. Without
-    `timeout_seconds` the response may come at any time: for requests that wait for an event.
+    `https` needs `tls`. `proxy` is the URL of an HTTP proxy. Without `timeout_seconds` the response may come at any
+    time: for requests that wait for an event.
     """
     target = split_url(url)
-    server = split_url(proxy) if proxy else target
-    if dial is None and target.scheme in SECURE_SCHEMES and (tls is None or proxy):
+    server, through = server_of(target), split_url(proxy) if proxy else None
+    if server.is_secure and tls is None:
         raise HttpFailed(f"{method} {url}: TLS is not set up")
-    head = _head(target, method, body, headers or {}, is_proxied=bool(proxy) and target.scheme == "http")
+    head = _head(target, method, body, headers or {}, None if server.is_secure else through)
     async with asyncio.timeout(timeout_seconds):
         try:
-            connection = await (dial(server, target) if dial else _connect_url(server, ClientConnection, tls))
+            if through and server.is_secure and tls:
+                connection = await tls.open(server.hostname, ClientConnection, partial(_tunnel, through, server, tls))
+            else:
+                connection = await connect(server_of(through or target), ClientConnection, tls=tls)
         except ValueError as error:  # a name that cannot be looked up, such as a..b
             raise HttpFailed(f"{method} {url}: {error}") from None
         try:
-            reader = WholeAnswer()
+            reader = IncomingAnswer(connection)
             connection.ask(head, reader, body, body_bytes_max=body_bytes_max)
             return await reader.wait()
         finally:
@@ -73,61 +76,55 @@ async def fetch(
             await connection.wait_closed()
 
 
-async def _connect_url(
-    server: SplitResult, factory: Callable[[], ProtocolT], tls: TlsClient | None, dial_seconds: float | None = None
-) -> ProtocolT:
-    host = server.netloc if server.scheme in SOCKET_SCHEMES else server.hostname or ""
-    return await connect(
-        server.scheme, host, server.port or PORTS.get(server.scheme, 0), factory, tls=tls, dial_seconds=dial_seconds
-    )
-
-
-async def open_streams(
-    server: SplitResult, *, tls: TlsClient | None, dial_seconds: float | None = None
-) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect to the server of a URL, with `tls` if its scheme needs it. Raise OSError or ValueError."""
-    loop = asyncio.get_running_loop()
-    reader = asyncio.StreamReader(loop=loop)
-    protocol = await _connect_url(server, lambda: _KnowsTransport(reader, loop=loop), tls, dial_seconds)
-    return reader, asyncio.StreamWriter(protocol.transport, protocol, reader, loop)
-
-
 async def connect(
-    scheme: str,
-    host: str,
-    port: int,
-    factory: Callable[[], ProtocolT],
-    *,
-    tls: TlsClient | None,
-    dial_seconds: float | None = None,
+    url: Url, factory: Callable[[], ProtocolT], *, tls: TlsClient | None, dial_seconds: float | None = None
 ) -> ProtocolT:
-    """Return the protocol that `factory` made, connected. `host` of a unix socket is its path.
+    """Return the protocol that `factory` made, connected to the server of a URL that has a port or names a socket.
 
     `dial_seconds` does not include the TLS handshake, which has 10 s of its own.
     Raise OSError; ValueError for a name that cannot be looked up, such as a..b.
     """
-    if scheme in SECURE_SCHEMES:
-        if tls is None:
-            raise ConnectionError(f"{scheme}://{host}: TLS is not set up")
-        if scheme == "unixs":
-            return await tls.connect_unix(host, factory, dial_seconds=dial_seconds)
-        return await tls.connect(host, port, factory, dial_seconds=dial_seconds)
-    loop = asyncio.get_running_loop()
-    async with asyncio.timeout(dial_seconds):
-        if scheme == "unix":
-            _, protocol = await loop.create_unix_connection(factory, host)
-        else:
-            local_address = None if tls is None else tls.local_address
-            _, protocol = await connect_tcp(factory, host, port, local_address)
-    return protocol
+
+    async def dial(make: Callable[[], asyncio.Protocol]) -> Any:
+        if url.is_socket:
+            return (await asyncio.get_running_loop().create_unix_connection(make, url.address))[1]
+        return (await connect_tcp(make, url.hostname, int(url.port), tls.local_address if tls else None))[1]
+
+    if not url.is_secure:
+        async with asyncio.timeout(dial_seconds):
+            return cast(ProtocolT, await dial(factory))
+    if tls is None:
+        raise ConnectionError(f"{url.scheme}://{url.address}: TLS is not set up")
+    return await tls.open(url.hostname, factory, dial, dial_seconds)
 
 
-class _KnowsTransport(asyncio.StreamReaderProtocol):
-    transport: asyncio.Transport
+async def _tunnel(proxy: SplitResult, server: Url, tls: TlsClient, make: Callable[[], asyncio.Protocol]) -> None:
+    connection = await connect(server_of(proxy), ClientConnection, tls=tls)
+    try:
+        reader = IncomingAnswer(connection)
+        connection.ask(format_head("CONNECT", server.host, {"Host": server.host, **_login(proxy)}.items()), reader)
+        if (status := (await reader.wait()).status) != 200:
+            raise HttpFailed(next((each.phrase for each in HTTPStatus if each == status), status))
+        connection.hand_over(make())
+    except HttpFailed as error:
+        raise HttpFailed(f"CONNECT {server.host}: {error}") from None
+    finally:
+        connection.close()
 
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = transport  # type: ignore[assignment]
-        super().connection_made(transport)
+
+def _login(proxy: SplitResult | None) -> dict[str, str]:
+    """Return the header for the user in the proxy's URL, if there is one."""
+    if proxy is None or proxy.username is None:
+        return {}
+    pair = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
+    return {"Proxy-Authorization": "Basic " + base64.b64encode(pair.encode()).decode()}
+
+
+def server_of(parts: SplitResult) -> Url:
+    """Return what `connect` needs of a URL from `split_url`."""
+    if parts.scheme in SOCKET_SCHEMES:
+        return Url(parts.scheme, parts.netloc, "")
+    return Url(parts.scheme, join_host_port(parts.hostname or "", parts.port or PORTS[parts.scheme]), "")
 
 
 def split_url(url: str) -> SplitResult:
@@ -144,10 +141,12 @@ def split_url(url: str) -> SplitResult:
     return parts
 
 
-def _head(target: SplitResult, method: str, body: bytes, headers: Mapping[str, str], *, is_proxied: bool) -> bytes:
+def _head(
+    target: SplitResult, method: str, body: bytes, headers: Mapping[str, str], proxy: SplitResult | None
+) -> bytes:
     path = (target.path or "/") + (f"?{target.query}" if target.query else "")
     host = target.netloc.rpartition("@")[2]
-    fields = {"Host": host, "Connection": "close", **headers}
+    fields = {"Host": host, "Connection": "close", **_login(proxy), **headers}
     if body or method != "GET":
         fields["Content-Length"] = str(len(body))
-    return format_head(method, f"http://{host}{path}" if is_proxied else path, fields.items())
+    return format_head(method, f"http://{host}{path}" if proxy else path, fields.items())

@@ -4,8 +4,7 @@
     while not parser.is_complete:
         body += parser.feed(connection.receive())
 
-The asyncio clients use it: `http1.client`, and the relay of the v2 proxy. The blocking ones of etcdctl use the
-standard library. httptools would keep any amount, so the parser limits what an answer may cost.
+`http1.client` uses it. httptools would keep any amount, so the parser limits what an answer may cost.
 """
 
 from __future__ import annotations

@@ -16,11 +16,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.base.ids import format_id
-from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.base.urls import Url
+from etcdkit.transport.http1.client import ClientConnection, IdleConnections, IncomingAnswer
 from etcdkit.transport.http1.fetch import connect
 from etcdkit.transport.http1.message import HttpAnswer
 from etcdkit.transport.http1.request_head import format_head
-from etcdkit.transport.peer.urls import PeerUrl
 from etcdkit.transport.peer.world import World
 
 ANSWER_BODY_BYTES_MAX: Final = 64 * 1024
@@ -32,24 +32,24 @@ class PeerFailure(Exception):
     """A peer could not be reached, or its response is not that of a peer. The text goes to the log."""
 
 
-async def dial(world: World, url: PeerUrl) -> ClientConnection:
+async def dial(world: World, url: Url) -> ClientConnection:
     """Return a new connection. Raise OSError or PeerFailure."""
     seconds = world.timeouts.dial_seconds
     try:
-        return await connect(url.scheme, url.host, url.port, ClientConnection, tls=world.tls, dial_seconds=seconds)
+        return await connect(url, ClientConnection, tls=world.tls, dial_seconds=seconds)
     except TimeoutError:
-        raise PeerFailure(f"dial {url.authority}: i/o timeout") from None
+        raise PeerFailure(f"dial {url.address}: i/o timeout") from None
     except ValueError as error:  # a name that cannot be looked up, such as a..b
-        raise PeerFailure(f"dial {url.authority}: {error}") from None
+        raise PeerFailure(f"dial {url.address}: {error}") from None
 
 
-def request_head(world: World, url: PeerUrl, method: str, path: str, extra: Sequence[tuple[str, str]] = ()) -> bytes:
+def request_head(world: World, url: Url, method: str, path: str, extra: Sequence[tuple[str, str]] = ()) -> bytes:
     """Return a request's head, with the headers that identify this member, and `extra`."""
-    fields = {"Host": url.authority, "User-Agent": "etcdkit", **dict(world.identity.headers()), **dict(extra)}
+    fields = {"Host": url.address, "User-Agent": "etcdkit", **dict(world.identity.headers()), **dict(extra)}
     return format_head(method, path, fields.items())
 
 
-async def wait_answer(reader: WholeAnswer, seconds: float) -> HttpAnswer:
+async def wait_answer(reader: IncomingAnswer, seconds: float) -> HttpAnswer:
     """Return the response. Raise PeerFailure if the connection is lost, or if it takes longer than `seconds`."""
     try:
         async with asyncio.timeout(seconds):
@@ -65,19 +65,19 @@ class ConnectionPool:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._idle: dict[ClientConnection, tuple[PeerUrl, asyncio.TimerHandle]] = {}
+        self._idle = IdleConnections(POOLED_CONNECTIONS_MAX, world.timeouts.idle_seconds)
         self._busy: set[ClientConnection] = set()
         self._is_closed = False
 
-    async def fetch(self, url: PeerUrl, head: bytes, body: bytes = b"") -> HttpAnswer:
+    async def fetch(self, url: Url, head: bytes, body: bytes = b"") -> HttpAnswer:
         """Send a request and return the response. Raise PeerFailure or OSError."""
-        connection = self._take_idle(url) or await dial(self._world, url)
+        connection = self._idle.take(url) or await dial(self._world, url)
         if self._is_closed:
             connection.close()
             raise PeerFailure("the peer was removed")
         self._busy.add(connection)
         try:
-            reader = WholeAnswer()
+            reader = IncomingAnswer(connection)
             connection.ask(head, reader, body, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             async with asyncio.timeout(self._world.timeouts.write_seconds):
                 await connection.wait_writable()
@@ -86,38 +86,14 @@ class ConnectionPool:
             raise PeerFailure("i/o timeout while writing the request") from None
         finally:
             self._busy.discard(connection)
-            self._keep(url, connection)
+            self._idle.keep(url, connection)
 
     def close(self) -> None:
         """Close all connections, also busy ones."""
         self._is_closed = True
-        for connection in [*self._idle, *self._busy]:
-            self._forget(connection)
+        self._idle.close()
+        for connection in self._busy:
             connection.close()
-
-    def _take_idle(self, url: PeerUrl) -> ClientConnection | None:
-        for connection, (its_url, _) in list(self._idle.items()):
-            if its_url == url:
-                self._forget(connection)
-                if connection.is_usable:
-                    return connection
-        return None
-
-    def _keep(self, url: PeerUrl, connection: ClientConnection) -> None:
-        if self._is_closed or not connection.is_usable or len(self._idle) >= POOLED_CONNECTIONS_MAX:
-            connection.close()
-            return
-        timer = self._world.loop.call_later(self._world.timeouts.idle_seconds, self._expire, connection)
-        self._idle[connection] = (url, timer)
-
-    def _expire(self, connection: ClientConnection) -> None:
-        self._forget(connection)
-        connection.close()
-
-    def _forget(self, connection: ClientConnection) -> None:
-        kept = self._idle.pop(connection, None)
-        if kept is not None:
-            kept[1].cancel()
 
 
 def check_post_answer(answer: HttpAnswer, path: str, to: int) -> None:

@@ -25,6 +25,7 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_debug, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.urls import UrlError
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, NO_MEMBER
 from etcdkit.transport.peer.counters import PeerCounters
@@ -33,7 +34,6 @@ from etcdkit.transport.peer.peer import Peer, Remote
 from etcdkit.transport.peer.receiver import Receiver
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
-from etcdkit.transport.peer.urls import BadUrl
 from etcdkit.transport.peer.world import World
 from etcdkit.transport.tls import TlsClient
 
@@ -82,7 +82,7 @@ class PeerNetwork:
     def add_peer(self, member_id: int, urls: Sequence[str]) -> None:
         """Add a member of the cluster and keep streams to and from it open. Does nothing if it is known already.
 
-        Raise BadUrl.
+        Raise UrlError.
         """
         if self._is_closed or member_id in self._peers or member_id == self.world.identity.member_id:
             return
@@ -98,7 +98,7 @@ class PeerNetwork:
         )
 
     def update_peer(self, member_id: int, urls: Sequence[str]) -> None:
-        """Use other URLs for a peer from now on. Raise BadUrl."""
+        """Use other URLs for a peer from now on. Raise UrlError."""
         peer = self._peers.get(member_id)
         if peer is None:
             return
@@ -140,7 +140,7 @@ class PeerNetwork:
             return
         try:
             self._remotes[member_id] = Remote(member_id, urls, world=self.world)
-        except BadUrl as error:
+        except UrlError as error:
             log_warn(self.world.log, "ignored new remote peer", remote_peer_id=format_id(member_id), error=str(error))
             return
         log_info(

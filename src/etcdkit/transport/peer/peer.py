@@ -31,7 +31,7 @@ from etcdkit.transport.peer.world import World
 
 
 class Peer:
-    """A member of our configuration. Raises BadUrl if one of its URLs is not valid."""
+    """A member of our configuration. Raises UrlError if one of its URLs is not valid."""
 
     def __init__(self, member_id: int, urls: Sequence[str], *, world: World, message_filter: MessageFilter) -> None:
         self.member_id = member_id

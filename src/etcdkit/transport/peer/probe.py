@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import Duration, log_warn
-from etcdkit.transport.http1.fetch import SECURE_SCHEMES
+from etcdkit.transport.http1.message import CUT_OFF_TEXT
 from etcdkit.transport.peer.client import ConnectionPool, PeerFailure, request_head
 from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
@@ -26,7 +26,8 @@ CLOCK_DRIFT_SECONDS_MAX: Final = 1.0
 # Weight of the newest round-trip time in the smoothed value (the usual one, RFC 6298).
 _NEWEST_WEIGHT: Final = 0.125
 _ROUND_TRIPPER: Final = "ROUND_TRIPPER_RAFT_MESSAGE"
-_REFUSED_HINT: Final = "the peer may refuse our certificate for its name, its address or a CRL; see its log"
+_CUT_TEXTS: Final = ("EOF", CUT_OFF_TEXT, "reset by peer", "Broken pipe")
+_REFUSED_HINT: Final = "the peer has stopped, or may refuse our certificate (name, address or CRL); see its log"
 # Go writes up to nine digits of a second, Python reads six.
 _TIME: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d{1,9})?(Z|[+-]\d\d:\d\d)", re.ASCII)
 
@@ -57,11 +58,12 @@ class Prober:
         try:
             answer = await self._connections.fetch(url, request_head(self._world, url, "GET", PROBE_PATH))
             if answer.status != 200:
-                raise PeerFailure(f"got unexpected HTTP status code {answer.status} from {url}{PROBE_PATH}")
+                where = f"{url.scheme}://{url.address}{PROBE_PATH}"
+                raise PeerFailure(f"got unexpected HTTP status code {answer.status} from {where}")
             their_time = parse_answer(answer.body)
         except (PeerFailure, OSError) as error:
             # These refusals come after the handshake, when TLS has no way to give the reason.
-            is_cut = url.scheme in SECURE_SCHEMES and str(error).endswith(("EOF", "reset by peer", "Broken pipe"))
+            is_cut = url.is_secure and isinstance(error, PeerFailure) and str(error).endswith(_CUT_TEXTS)
             hint = {"hint": _REFUSED_HINT} if is_cut else {}
             self._warn("prober detected unhealthy status", error=str(error), **hint)
             return

@@ -16,8 +16,9 @@ from typing import Final, Protocol
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import Url
 from etcdkit.pb.raft_values import Message
-from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     PeerFailure,
@@ -29,7 +30,7 @@ from etcdkit.transport.peer.client import (
 )
 from etcdkit.transport.peer.frames import encode_message_frame
 from etcdkit.transport.peer.status import PeerStatus
-from etcdkit.transport.peer.urls import PeerUrl, UrlPicker
+from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
 SNAPSHOT_PATH: Final = "/raft/snapshot"
@@ -109,7 +110,7 @@ class SnapshotPost:
             receiver.report_unreachable(self._member_id)
         receiver.report_snapshot(self._member_id, is_sent)
 
-    async def _post(self, url: PeerUrl, message: Message, database: SnapshotDatabase) -> None:
+    async def _post(self, url: Url, message: Message, database: SnapshotDatabase) -> None:
         """Post the message and the file. Raise PeerFailure or OSError."""
         connection = await dial(self._world, url)
         try:
@@ -121,7 +122,7 @@ class SnapshotPost:
                 SNAPSHOT_PATH,
                 [("Content-Type", "application/octet-stream"), ("Content-Length", str(len(frame) + database.size))],
             )
-            reader = WholeAnswer()
+            reader = IncomingAnswer(connection)
             connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             self._world.counters.sent_bytes[self._member_id] += len(frame)
             await self._write_file(connection, reader, database)
@@ -129,7 +130,9 @@ class SnapshotPost:
         finally:
             connection.close()
 
-    async def _write_file(self, connection: ClientConnection, reader: WholeAnswer, database: SnapshotDatabase) -> None:
+    async def _write_file(
+        self, connection: ClientConnection, reader: IncomingAnswer, database: SnapshotDatabase
+    ) -> None:
         """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
         position = 0
         while position < database.size and not reader.has_come:
@@ -146,7 +149,7 @@ class SnapshotPost:
             except TimeoutError:
                 raise PeerFailure("i/o timeout while writing the snapshot") from None
 
-    def _failed(self, url: PeerUrl, message: Message, error: Exception) -> None:
+    def _failed(self, url: Url, message: Message, error: Exception) -> None:
         log_warn(
             self._world.log,
             "failed to send database snapshot",

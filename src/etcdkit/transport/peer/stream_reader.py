@@ -15,7 +15,9 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.urls import Url
 from etcdkit.transport.http1.client import ClientConnection
+from etcdkit.transport.http1.message import AnswerParser
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
     PeerFailure,
@@ -27,7 +29,7 @@ from etcdkit.transport.peer.frames import FrameError
 from etcdkit.transport.peer.message_filter import MessageFilter
 from etcdkit.transport.peer.status import PeerStatus
 from etcdkit.transport.peer.stream_kind import MSGAPP_STREAM, StreamKind
-from etcdkit.transport.peer.urls import PeerUrl, UrlPicker
+from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
 # The texts of a 412 answer, and etcd's wording for them in the log.
@@ -124,7 +126,7 @@ class StreamReader:
         if not isinstance(error, EOFError):
             self._status.deactivate("read", self.kind.name, error)
 
-    def _dial_failed(self, error: Exception, url: PeerUrl) -> None:
+    def _dial_failed(self, error: Exception, url: Url) -> None:
         # Another member may have this URL now: try the next one.
         self._picker.unreachable(url)
         self._status.server_version = self._status.server_version or ""
@@ -186,11 +188,11 @@ class StreamBody:
     def refusal_text(self) -> str:
         return self._refusal.decode("utf-8", "replace").strip()
 
-    def on_head(self, status: int, headers: dict[str, str]) -> None:
-        self.status = status
-        self.headers = headers
+    def on_head(self, head: AnswerParser) -> None:
+        self.status = head.status
+        self.headers = head.headers
         self.heard_at = self._world.loop.time()
-        if status == 200:
+        if self.status == 200:
             self._attach()
 
     def on_body(self, data: bytes) -> None:

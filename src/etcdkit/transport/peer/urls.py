@@ -3,61 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-# The schemes of a peer URL: with or without TLS, over TCP or a unix socket (whose address is a path).
-_SCHEMES = ("http", "https", "unix", "unixs")
+from etcdkit.base.urls import SCHEMES, SOCKET_SCHEMES, Url, UrlError, join_host_port
 
 
-class BadUrl(ValueError):
-    """The text is not a valid peer URL."""
-
-
-@dataclass(frozen=True, slots=True)
-class PeerUrl:
-    """One address of a peer."""
-
-    scheme: str
-    host: str  # without brackets; for unix sockets, the path
-    port: int
-
-    @property
-    def is_unix(self) -> bool:
-        return self.scheme in ("unix", "unixs")
-
-    @property
-    def is_secure(self) -> bool:
-        return self.scheme in ("https", "unixs")
-
-    @property
-    def authority(self) -> str:
-        """The value of the Host header."""
-        if self.is_unix:
-            return self.host
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{host}:{self.port}"
-
-    def __str__(self) -> str:
-        return f"{self.scheme}://{self.authority}"
-
-
-def parse_peer_url(text: str) -> PeerUrl:
-    """Return the URL's parts, or raise BadUrl."""
+def parse_peer_url(text: str) -> Url:
+    """Return the URL's parts, or raise UrlError."""
     if any(not " " < letter < "\x7f" for letter in text):
-        raise BadUrl(f"{text!r}: a URL of plain letters is needed")
+        raise UrlError(f"{text!r}: a URL of plain letters is needed")
     try:
         parts = urlsplit(text)
         host, port = parts.hostname or "", parts.port
     except ValueError as error:
-        raise BadUrl(f"{text}: {error}") from None
-    if parts.scheme not in _SCHEMES:
-        raise BadUrl(f"{text}: the scheme must be one of {', '.join(_SCHEMES)}")
-    if parts.scheme in ("unix", "unixs"):
-        return PeerUrl(parts.scheme, parts.netloc + parts.path, 0)
+        raise UrlError(f"{text}: {error}") from None
+    if parts.scheme not in SCHEMES:
+        raise UrlError(f"{text}: the scheme must be one of {', '.join(SCHEMES)}")
+    if parts.scheme in SOCKET_SCHEMES:
+        return Url(parts.scheme, parts.netloc, parts.path)
     if not host or port is None:
-        raise BadUrl(f"{text}: a host and a port are needed")
-    return PeerUrl(parts.scheme, host, port)
+        raise UrlError(f"{text}: a host and a port are needed")
+    return Url(parts.scheme, join_host_port(host, port), "")
 
 
 class UrlPicker:
@@ -67,17 +33,17 @@ class UrlPicker:
         self.update(urls)
 
     def update(self, urls: Sequence[str]) -> None:
-        """Replace the URLs. Raise BadUrl and change nothing if one is not valid, or if there are none."""
+        """Replace the URLs. Raise UrlError and change nothing if one is not valid, or if there are none."""
         parsed = [parse_peer_url(text) for text in urls]
         if not parsed:
-            raise BadUrl("a peer without URLs")
+            raise UrlError("a peer without URLs")
         self.urls = parsed
         self._picked = 0
 
-    def pick(self) -> PeerUrl:
+    def pick(self) -> Url:
         return self.urls[self._picked]
 
-    def unreachable(self, url: PeerUrl) -> None:
+    def unreachable(self, url: Url) -> None:
         """Select the next URL, if `url` is still the selected one."""
         if self.urls[self._picked] == url:
             self._picked = (self._picked + 1) % len(self.urls)

@@ -10,10 +10,9 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
-from functools import cache, partial
+from functools import cache
 from typing import Any, TypeVar
 
-from etcdkit.base.socket_name import certificate_name
 from etcdkit.transport.dial.context import WRONG_NAME
 from etcdkit.transport.dial.reasons import logged_reason
 from etcdkit.transport.host_names import connect_tcp
@@ -34,29 +33,22 @@ class TlsClient:
     """Opens TLS connections; each uses the certificate files as they are at that moment."""
 
     def __init__(self, credentials: Credentials, *, loop: asyncio.AbstractEventLoop, local_ip: str = "") -> None:
-        """With `local_ip`, TCP connections start from that address, also those that `peer_http` makes without TLS."""
+        """With `local_ip`, TCP connections start from that address, also those that `http1.fetch` makes without TLS."""
         self.local_address = (local_ip, 0) if local_ip else None
         self.credentials = credentials
         self.loop = loop
 
-    async def connect(
-        self, host: str, port: int, make: Callable[[], ProtocolT], *, dial_seconds: float | None = None, name: str = ""
-    ) -> ProtocolT:
-        """Return the protocol that `make` made, connected. The certificate must have `name` or `host`. Raise OSError.
+    async def connect(self, host: str, port: int, factory: Callable[[], ProtocolT], *, name: str = "") -> ProtocolT:
+        """Like `open`, over TCP. The certificate must have `name`, or else `host`."""
+        return await self.open(name or host, factory, lambda made: connect_tcp(made, host, port, self.local_address))
 
-        `dial_seconds` limits the time until TCP is connected. The handshake has a limit of its own, as in etcd.
+    async def open(
+        self, name: str, factory: Callable[[], ProtocolT], dial: _Dial, seconds: float | None = None
+    ) -> ProtocolT:
+        """Return the protocol that `factory` made, connected to a server with a certificate for `name`. Raise OSError.
+
+        `seconds` limits `dial`. The handshake has a limit of its own, as in etcd.
         """
-        dial = partial(connect_tcp, host=host, port=port, local_address=self.local_address)
-        return await self._open(name or host, make, dial, dial_seconds)
-
-    async def connect_unix(
-        self, path: str, factory: Callable[[], ProtocolT], *, dial_seconds: float | None = None
-    ) -> ProtocolT:
-        """Connect to a unix socket. Its certificate must have the socket's file name, up to a colon."""
-        name = certificate_name(path)
-        return await self._open(name, factory, lambda made: self.loop.create_unix_connection(made, path), dial_seconds)
-
-    async def _open(self, name: str, factory: Callable[[], ProtocolT], dial: _Dial, seconds: float | None) -> ProtocolT:
         try:
             context, alerts = self.credentials.client_context(), False
         except TlsFilesError as failure:

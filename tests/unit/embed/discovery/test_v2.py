@@ -77,6 +77,17 @@ def test_members_in_the_order_in_which_they_came() -> None:
     assert puts == [f"PUT /v2/keys/t/{OWN}?prevExist=false"]
 
 
+def test_a_redirect_does_not_lead_to_a_unix_socket():
+    lines = Lines()
+
+    async def run():
+        async with serving(Keys("1", faults=[Page("", status=307, headers={"Location": "unix://m:1/"})]).answer) as web:
+            await V2Discovery(f"{web.url}/v2/keys/t", "", 10, logger_with(lines), backoff_unit_seconds=1e-6).join("m=x")
+
+    asyncio.run(run())
+    assert "unsupported protocol scheme" in str(lines.lines)
+
+
 def test_through_a_proxy() -> None:
     _, _, requests = join(Keys("1"), proxy=True)
 

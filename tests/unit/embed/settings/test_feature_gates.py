@@ -8,6 +8,7 @@ import dataclasses
 import pytest
 
 from etcdkit.base.log import close_logger
+from etcdkit.base.urls import Url
 from etcdkit.cli.etcd.start import EarlyExit, prepare
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
@@ -146,7 +147,9 @@ def test_peers_are_dialed_from_the_local_address(scheme):
                 transport.close()
 
         async with await loop.create_server(HangsUp, "127.0.0.1", 0) as server:
-            dial = connect(scheme, "127.0.0.1", server.sockets[0].getsockname()[1], asyncio.Protocol, tls=client)
+            dial = connect(
+                Url(scheme, f"127.0.0.1:{server.sockets[0].getsockname()[1]}", ""), asyncio.Protocol, tls=client
+            )
             await asyncio.gather(dial, return_exceptions=True)
             assert await source == "127.0.0.9"
 

@@ -31,7 +31,7 @@ async def ask(upstream: Upstream, url: str) -> tuple[int, bytes]:
         body = b""
         while piece := await answer.read():
             body += piece
-        return answer.status, body
+        return answer.head.status, body
     finally:
         answer.close()
 
@@ -91,5 +91,36 @@ def test_a_silent_member_is_given_up() -> None:
         async with scripted(b"HTTP/1.1 ") as member:
             with open_upstream(read_seconds=0.01) as upstream, pytest.raises(TimeoutError):
                 await ask(upstream, member.url)
+
+    asyncio.run(run())
+
+
+def test_a_member_is_not_read_faster_than_the_client_reads():
+    size = 32 * 1024 * 1024  # more than the buffers of the kernel hold
+
+    async def run():
+        async with scripted(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size), HELLO) as member:
+            with open_upstream() as upstream:
+                answer = await upstream.send(member.url, GET)
+                for _ in range(2_000):
+                    await asyncio.sleep(0)
+                assert not answer.head.is_complete
+                count = 0
+                while piece := await answer.read():
+                    count += len(piece)
+                answer.close()
+                assert count == size and await ask(upstream, member.url) == (200, b"hello")
+            assert member.connections == 1
+
+    asyncio.run(run())
+
+
+def test_a_connection_is_not_used_again_after_half_a_response():
+    async def run():
+        async with scripted(HELLO[:-1], HELLO) as member:
+            with open_upstream() as upstream:
+                (await upstream.send(member.url, GET)).close()
+                assert await ask(upstream, member.url) == (200, b"hello")
+            assert member.connections == 2
 
     asyncio.run(run())

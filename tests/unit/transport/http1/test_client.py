@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from etcdkit.transport.http1.client import ClientConnection, WholeAnswer
+from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
 from etcdkit.transport.http1.message import HttpFailed
 from etcdkit.transport.http1.request_head import format_head
 from tests.unit.event_loop import run
@@ -19,7 +19,7 @@ def test_a_body_without_a_length_ends_with_the_connection_and_later_requests_fai
     async def scenario() -> None:
         near, far = socket.socketpair()
         _, connection = await asyncio.get_running_loop().create_unix_connection(ClientConnection, sock=near)
-        first, second = WholeAnswer(), WholeAnswer()
+        first, second = IncomingAnswer(connection), IncomingAnswer(connection)
         with far:
             connection.ask(HEAD, first)
             far.sendall(b"HTTP/1.1 200 OK\r\n\r\nall of it")

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
 
-from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch, open_streams, split_url
+from etcdkit.base.urls import Url
+from etcdkit.transport.http1.fetch import HttpAnswer, HttpFailed, connect, fetch
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
 from tests.unit.transport.echo_server import running_server
@@ -144,6 +146,15 @@ def test_a_proxy_is_sent_the_whole_url() -> None:
     assert requests[0].startswith(b"GET http://discovery.test/v2/keys HTTP/1.1\r\nHost: discovery.test\r\n")
 
 
+@pytest.mark.parametrize(("user", "logins"), [("", []), ("u:p%20w@", [b"dTpwIHc="]), ("u@", [b"dTo="])])
+def test_a_proxy_may_want_to_know_who_asks(user, logins) -> None:
+    _, requests = ask(
+        b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
+        lambda url: fetch("http://a.test", proxy=url.replace("//", f"//{user}"), timeout_seconds=PATIENCE_SECONDS),
+    )
+    assert re.findall(rb"Proxy-Authorization: Basic (\S+)", requests[0]) == logins
+
+
 def test_a_silent_server_is_given_up() -> None:
     with pytest.raises(TimeoutError):
         ask(b"HTTP/1.1 200 OK\r\n", lambda url: fetch(url, timeout_seconds=0.05), does_close=False)
@@ -185,7 +196,8 @@ def test_our_own_server() -> None:
 
 def test_tcp_and_unix_sockets_are_reached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(b"hello")
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 200 OK\r\n\r\nhello")
         writer.close()
 
     async def body() -> None:
@@ -193,9 +205,7 @@ def test_tcp_and_unix_sockets_are_reached(tmp_path: Path, monkeypatch: pytest.Mo
         unix = await asyncio.start_unix_server(greet, "socket:1")
         async with tcp, unix:
             for url in (f"http://127.0.0.1:{tcp.sockets[0].getsockname()[1]}", "unix://socket:1"):
-                reader, writer = await open_streams(split_url(url), tls=None)
-                assert await reader.read() == b"hello"
-                writer.close()
+                assert (await fetch(url, timeout_seconds=PATIENCE_SECONDS)).body == b"hello"
 
     monkeypatch.chdir(tmp_path)
     asyncio.run(body())
@@ -204,4 +214,4 @@ def test_tcp_and_unix_sockets_are_reached(tmp_path: Path, monkeypatch: pytest.Mo
 @pytest.mark.parametrize("scheme", ["https", "unixs"])
 def test_a_secure_url_is_never_dialled_in_plain(scheme: str) -> None:
     with pytest.raises(ConnectionError, match="TLS"):
-        asyncio.run(connect(scheme, "127.0.0.1", 1, asyncio.Protocol, tls=None))
+        asyncio.run(connect(Url(scheme, "127.0.0.1:1", ""), asyncio.Protocol, tls=None))

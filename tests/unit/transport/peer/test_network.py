@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.base.urls import UrlError
 from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft.constants import (
     LOCAL_APPEND_THREAD,
@@ -22,7 +23,6 @@ from etcdkit.raft.constants import (
     MSG_STORAGE_APPEND_RESP,
 )
 from etcdkit.transport.peer.network import REMOTES_MAX, leave_out_covered
-from etcdkit.transport.peer.urls import BadUrl
 from tests.exports import BytesDatabase
 from tests.patience import until
 from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run
@@ -297,7 +297,7 @@ def test_of_several_urls_the_one_that_works_is_used(tmp_path: Path) -> None:
 def test_bad_urls_are_the_callers_mistake_but_a_strangers_are_only_logged(tmp_path: Path) -> None:
     async def body() -> None:
         one = await Member(tmp_path / "1", 1).start()
-        with pytest.raises(BadUrl):
+        with pytest.raises(UrlError):
             one.network.add_peer(2, ["http://x"])
         assert one.network.find_peer(2) is None
         one.network.add_remote(3, ["nonsense"])

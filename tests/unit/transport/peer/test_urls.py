@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import pytest
 
-from etcdkit.transport.peer.urls import BadUrl, PeerUrl, UrlPicker, parse_peer_url
+from etcdkit.base.urls import UrlError
+from etcdkit.transport.peer.urls import UrlPicker, parse_peer_url
 
 
 @pytest.mark.parametrize(
-    ("text", "url", "authority"),
+    ("text", "address"),
     [
-        ("http://10.0.0.1:2380", PeerUrl("http", "10.0.0.1", 2380), "10.0.0.1:2380"),
-        ("https://[::1]:2380", PeerUrl("https", "::1", 2380), "[::1]:2380"),
-        ("unix://m1:0", PeerUrl("unix", "m1:0", 0), "m1:0"),
-        ("unixs:///run/etcd.sock", PeerUrl("unixs", "/run/etcd.sock", 0), "/run/etcd.sock"),
+        ("http://10.0.0.1:2380", "10.0.0.1:2380"),
+        ("https://[::1]:2380", "[::1]:2380"),
+        ("unix://m1:0", "m1:0"),
+        ("unixs:///run/etcd.sock", "/run/etcd.sock"),
     ],
 )
-def test_good_urls(text: str, url: PeerUrl, authority: str) -> None:
-    assert parse_peer_url(text) == url
-    assert url.authority == authority and str(url) == text
-    assert url.is_secure == (url.scheme in ("https", "unixs")) and url.is_unix == url.scheme.startswith("unix")
+def test_good_urls(text: str, address: str) -> None:
+    url = parse_peer_url(text)
+    assert url.address == address and f"{url.scheme}://{address}" == text
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_good_urls(text: str, url: PeerUrl, authority: str) -> None:
     ],
 )
 def test_bad_urls(text: str) -> None:
-    with pytest.raises(BadUrl):
+    with pytest.raises(UrlError):
         parse_peer_url(text)
 
 
@@ -47,7 +47,7 @@ def test_the_next_url_is_picked_after_a_failure_of_this_one() -> None:
     second = picker.pick()
     picker.unreachable(first)
 
-    assert (first.host, second.host, picker.pick().host) == ("a", "b", "b")
+    assert (first.hostname, second.hostname, picker.pick().hostname) == ("a", "b", "b")
     picker.unreachable(second)
     assert picker.pick() == first
 
@@ -55,8 +55,8 @@ def test_the_next_url_is_picked_after_a_failure_of_this_one() -> None:
 def test_bad_urls_change_nothing() -> None:
     picker = UrlPicker(["http://a:1"])
     for bad in ([], ["http://b:1", "nonsense"]):
-        with pytest.raises(BadUrl):
+        with pytest.raises(UrlError):
             picker.update(bad)
-    assert picker.pick().host == "a"
+    assert picker.pick().hostname == "a"
     picker.update(["http://b:1"])
-    assert picker.pick().host == "b"
+    assert picker.pick().hostname == "b"

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from urllib.parse import urlsplit
 
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dial import DiscoveryDialler, proxy_authorization
-from etcdkit.transport.http1.fetch import HttpFailed
+from etcdkit.transport.http1.fetch import HttpFailed, fetch
+from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
+from tests.patience import PATIENCE_SECONDS
 
-TARGET = urlsplit("https://discovery.invalid/v2/keys/t")
+TARGET = "https://discovery.invalid/v2/keys/t"
 
 
 def tunnel(answer: bytes) -> str:
@@ -27,8 +27,9 @@ def tunnel(answer: bytes) -> str:
     async def scenario() -> None:
         server = await asyncio.start_server(serve, "127.0.0.1", 0)
         async with server:
-            proxy = urlsplit(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
-            await DiscoveryDialler(silent_logger()).dial(proxy, TARGET)
+            proxy = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            tls = TlsClient(Credentials(TlsSettings(), silent_logger()), loop=asyncio.get_running_loop())
+            await fetch(TARGET, proxy=proxy, tls=tls, timeout_seconds=PATIENCE_SECONDS)
 
     with pytest.raises(OSError) as caught:
         asyncio.run(scenario())
@@ -50,15 +51,3 @@ def tunnel(answer: bytes) -> str:
 def test_a_proxy_that_does_not_connect(answer: bytes, reason: str) -> None:
     text = tunnel(answer)
     assert text.startswith("CONNECT discovery.invalid:443: ") and reason in text
-
-
-@pytest.mark.parametrize(
-    ("url", "header"),
-    [
-        ("http://p:1", {}),
-        ("http://u:p%20w@p:1", {"Proxy-Authorization": "Basic dTpwIHc="}),
-        ("http://u@p:1", {"Proxy-Authorization": "Basic dTo="}),
-    ],
-)
-def test_a_proxy_may_want_to_know_who_asks(url: str, header: dict[str, str]) -> None:
-    assert proxy_authorization(urlsplit(url)) == header
