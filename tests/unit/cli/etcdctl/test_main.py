@@ -39,7 +39,7 @@ def test_get_brings_in_only_what_it_needs() -> None:
 
 
 def test_a_command_without_a_client_brings_no_protobuf_in() -> None:
-    modules = imported_by("import etcdkit.cli.etcdctl.main, etcdkit.cli.etcdctl.command.version")
+    modules = imported_by("import etcdkit.cli.etcdctl.main, etcdkit.cli.common.version")
     assert "google.protobuf" not in modules
 
 
