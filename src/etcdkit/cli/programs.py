@@ -35,11 +35,13 @@ SERVER_LIBRARIES: Final = (
 def etcd() -> NoReturn:
     """Run `etcd`."""
     _check_machine("etcd")
+    from etcdkit.cli.etcd.collector import lasting_imports
     from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
 
     set_process_name()
     set_signal_actions()
-    from etcdkit.cli.etcd.main import main
+    with lasting_imports():
+        from etcdkit.cli.etcd.main import main
 
     main()
 

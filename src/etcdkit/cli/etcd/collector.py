@@ -10,11 +10,22 @@ The settings apply to the whole process, so the command makes them, not the libr
 from __future__ import annotations
 
 import gc
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Final
 
 THRESHOLDS: Final = (5_000, 500, 100)
 # A start makes about 100,000 objects and hardly any garbage: to look for it took a tenth of its time.
 START_THRESHOLD: Final = 200_000
+
+
+@contextmanager
+def lasting_imports() -> Iterator[None]:
+    """Collect nothing in the block, and keep its objects out of all later collections."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
 
 
 def collect_rarely() -> None:

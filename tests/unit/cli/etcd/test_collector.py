@@ -22,3 +22,16 @@ def test_what_exists_after_the_start_is_never_walked_again() -> None:
     )
 
     assert done.stdout == "True (5000, 500, 100)\n"
+
+
+def test_the_imports_of_the_program_are_frozen_and_the_collector_runs_after_them() -> None:
+    script = """
+import atexit, gc
+from etcdkit.cli.programs import etcd
+atexit.register(lambda: print(gc.get_freeze_count() > 10_000, gc.isenabled()))
+etcd()
+"""
+    command = [sys.executable, "-c", script, "--version"]
+    done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS)
+
+    assert done.stdout.endswith("\nTrue True\n")
