@@ -17,6 +17,7 @@ from benchmarks.real import LargeValues, LeaderMemory, Paced, WatchDelay
 from benchmarks.requests import DistinctPuts, H2loadReads, H2loadWrites, Shape
 from benchmarks.scenario import Row, Scenario
 from benchmarks.secured import OverTls, WithTokens
+from benchmarks.starts import Starts
 from benchmarks.stores import ManyKeys, MemoryAfterPuts
 from benchmarks.v2 import V2Calls, V2Wakes
 from benchmarks.watches import FanOut
@@ -217,6 +218,7 @@ REAL: Final[tuple[Scenario, ...]] = (
     LargeValues(kilobytes=500, keys=50, requests=500),
     WatchDelay(has_tls=False),
     WatchDelay(has_tls=True),
+    Starts(),
 )
 
 # `--only busy`: the rows with small values that the manual shows.
