@@ -10,6 +10,8 @@ import sys
 from importlib.util import find_spec
 from typing import Final, NoReturn
 
+from etcdkit.base.processor import find_processor_fault
+
 # From a checkout: a package of this name in a registry would be somebody else's.
 INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
 # The modules that the extra `server` in pyproject.toml brings.
@@ -70,9 +72,6 @@ def advice_before(program: str) -> str:
 
 def _check_machine(program: str) -> None:
     """End the process with one line if a library is missing, or the processor is not supported."""
-    advice = advice_before(program)
-    if sys.byteorder != "little":
-        advice = f"{program} does not run on big-endian processors: it reads the files of its store as little-endian"
-    if advice:
+    if advice := find_processor_fault(program) or advice_before(program):
         print(advice, file=sys.stderr)
         sys.exit(1)

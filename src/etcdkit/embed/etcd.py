@@ -25,6 +25,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.processor import find_processor_fault
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.certificate_log import log_expiries
@@ -79,6 +80,8 @@ class Etcd:
 
         Raise StorageError, StartError if the cluster refuses this member, or OSError if a port is not available.
         """
+        if fault := find_processor_fault("etcd"):
+            raise StartError(fault)
         log_listeners(self._log, self.config)
         tls = MemberTls(self.config, self._log, self._loop)
         self._listeners.bind()

@@ -23,6 +23,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed import open_server
 from etcdkit.embed.etcd import Etcd, serve
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.rpc_pb2 import PutRequest, PutResponse, RangeRequest, RangeResponse, WatchCreateRequest
 from etcdkit.server.consensus.inline_sync import InlineSync
@@ -197,6 +198,17 @@ def test_files_that_are_in_use_are_refused_and_the_ports_given_back(tmp_path: Pa
                 await put(channel, b"a")
 
     run(scenario())
+
+
+def test_a_big_endian_processor_is_refused_before_a_file_is_made(tmp_path, monkeypatch):
+    async def scenario():
+        etcd = Etcd(make_config(tmp_path), silent_logger())
+        with monkeypatch.context() as patch, pytest.raises(StartError, match="does not run on big-endian processors"):
+            patch.setattr("sys.byteorder", "big")
+            await etcd.start()
+
+    run(scenario())
+    assert not list(tmp_path.iterdir())
 
 
 def test_a_stop_ends_open_calls_with_unavailable(tmp_path: Path) -> None:
