@@ -33,7 +33,6 @@ from etcdkit.api.v3.range_stream import RangeStreamApi
 from etcdkit.api.v3.top import TopApi
 from etcdkit.api.v3.watch import WatchApi
 from etcdkit.base.errors import UNAVAILABLE, Stopped
-from etcdkit.base.urls import read_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.traffic import build_traffic
 from etcdkit.pb.rpc_table import RPC_BY_NAME, UNARY
@@ -112,7 +111,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     )
     permissions = state.applier.permissions
     lease = LeaseApi(dispatcher, header, state.lessor, server.request_ids, renewer, permissions)
-    cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration, read_urls)
+    cluster = ClusterApi(service, dispatcher, header, server.membership, reconfiguration)
     maintenance = MaintenanceApi(
         dispatcher, header, server.upkeep.maintenance, server.cluster.leader_transfer, server.cluster.downgrades, tasks
     )

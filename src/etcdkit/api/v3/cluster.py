@@ -5,20 +5,18 @@ The headers of its responses have no revision, as in etcd. The members in a resp
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from etcdkit.api.v3.dispatch import Dispatcher, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.authentication import token_of
 from etcdkit.base.errors import MemberBadURLs
+from etcdkit.base.urls import read_urls
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.requests.service import Service
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.transport.grpc.call import Call
-
-# Returns a member's URLs in their stored form, sorted. Raises ValueError if one is invalid.
-ReadUrls = Callable[[Sequence[str]], Sequence[str]]
 
 
 class ClusterApi:
@@ -31,14 +29,12 @@ class ClusterApi:
         header: HeaderEncoder,
         membership: ClusterMembership,
         reconfiguration: Reconfiguration,
-        read_urls: ReadUrls,
     ) -> None:
         self._service = service
         self._dispatcher = dispatcher
         self._header = header
         self._membership = membership
         self._reconfiguration = reconfiguration
-        self._read_urls = read_urls
         self.member_add = unary(rpc_pb2.MemberAddRequest.FromString, self._member_add)
         self.member_remove = unary(rpc_pb2.MemberRemoveRequest.FromString, self._member_remove)
         self.member_update = unary(rpc_pb2.MemberUpdateRequest.FromString, self._member_update)
@@ -81,7 +77,7 @@ class ClusterApi:
 
     def _checked_urls(self, urls: Iterable[str]) -> Sequence[str]:
         try:
-            return self._read_urls(list(urls))
+            return read_urls(list(urls))
         except ValueError:
             raise MemberBadURLs from None
 

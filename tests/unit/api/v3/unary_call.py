@@ -15,7 +15,6 @@ from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.kv import KvApi
 from etcdkit.api.v3.lease import LeaseApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
-from etcdkit.base.urls import read_urls
 from etcdkit.server.server import Server
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import until
@@ -103,7 +102,7 @@ class Api:
             server.state.applier.permissions,
         )
         self.cluster = ClusterApi(
-            server.service, self.dispatcher, self.header, server.membership, server.cluster.reconfiguration, read_urls
+            server.service, self.dispatcher, self.header, server.membership, server.cluster.reconfiguration
         )
         self.maintenance = MaintenanceApi(
             self.dispatcher,
