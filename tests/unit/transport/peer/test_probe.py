@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from etcdkit.transport.peer.client import PeerFailure
-from etcdkit.transport.peer.probe import format_answer, parse_answer
+from etcdkit.transport.peer.client import ConnectionPool, PeerFailure
+from etcdkit.transport.peer.probe import Prober, format_answer, parse_answer
+from etcdkit.transport.peer.urls import UrlPicker
 from tests.patience import until
 from tests.unit.transport.peer.members import Member, ask, request, run
+from tests.unit.transport.tls.secure import Echo, secure, settings_of
 
 
 def test_our_answer_is_read_as_the_time_it_says() -> None:
@@ -49,6 +52,28 @@ def test_go_writes_times_in_several_ways(text: str, seconds: float) -> None:
 def test_nonsense_is_a_failure(body: bytes) -> None:
     with pytest.raises(PeerFailure):
         parse_answer(body)
+
+
+@pytest.mark.parametrize("end", ["close", "abort", "no handshake"])
+def test_only_an_end_after_the_handshake_hints_at_a_refused_certificate(tmp_path, end):
+    class Ending(Echo):
+        def connection_made(self, transport):
+            super().connection_made(transport)
+            (transport.close if end == "close" else transport.abort)()
+
+    async def body():
+        one = await Member(tmp_path / "1", 1).start()
+        plain = await asyncio.get_running_loop().create_server(Ending, "127.0.0.1", 0)
+        async with plain, secure(settings_of(tmp_path), make=Ending) as made:
+            port = plain.sockets[0].getsockname()[1] if end == "no handshake" else made.port
+            world, picker = replace(one.network.world, tls=made.client), UrlPicker([f"https://127.0.0.1:{port}"])
+            with closing(Prober(2, world=world, picker=picker, connections=ConnectionPool(world))):
+                await until(lambda: "prober detected unhealthy status" in one.logged())
+        await one.stop()
+        line = next(line for line in one.log_lines() if line["msg"] == "prober detected unhealthy status")
+        assert ("may refuse our certificate" in line.get("hint", "")) == (end != "no handshake"), line
+
+    run(body())
 
 
 def test_any_method_is_answered(tmp_path: Path) -> None:
