@@ -30,16 +30,14 @@ class HttpFailed(OSError):
 class AnswerParser:
     """Parses one answer. httptools calls the `on_` methods."""
 
-    def __init__(
-        self, *, has_body: bool = True, head_bytes_max: int = HEAD_BYTES_MAX, body_bytes_max: float = inf
-    ) -> None:
+    def __init__(self, *, has_body: bool = True, body_bytes_max: float = inf) -> None:
         """`has_body` is False for the answer to HEAD, whatever length that tells."""
         self._parser = httptools.HttpResponseParser(self)
         self._has_body = has_body
         self._body_bytes_max = body_bytes_max
         self._body_bytes = 0
         self._pieces: list[bytes] = []  # Of the body; empty between two calls of `feed`.
-        self._overhead_bytes_left = head_bytes_max  # Each byte of the body allows for more.
+        self._overhead_bytes_left = HEAD_BYTES_MAX  # Each byte of the body allows for more.
         self.has_head = False  # Invariant: if so, `status` and `fields` are those of the answer.
         self.is_complete = False
         self.keeps_alive = False  # Whether the connection may carry another request after the answer.

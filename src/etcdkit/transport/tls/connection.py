@@ -80,7 +80,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._raw = transport
-        self._timer = self._loop.call_later(HANDSHAKE_SECONDS, self._be_late)
+        self._timer = self._loop.call_later(HANDSHAKE_SECONDS, self._give_up, TimeoutError("i/o timeout"))
 
     def data_received(self, data: bytes) -> None:
         if self._app is not None:
@@ -130,10 +130,6 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
     def evict(self) -> None:
         """The handshake limiter needs the place for another connection."""
         self._give_up(TimeoutError("handshake was too slow while others waited"))
-
-    def _be_late(self) -> None:
-        self._timer = None
-        self._give_up(TimeoutError("i/o timeout"))
 
     def _give_up(self, error: Exception) -> None:
         raw = self._raw

@@ -101,9 +101,11 @@ class Credentials:
             self._server, self._server_parts = self._make_server(pair, authorities), parts
         return self._server
 
-    def client_context(self) -> ClientContext:
+    def client_context(self, alpn: tuple[str, ...] = ()) -> ClientContext:
         """Return the context for a connection to a server. Raise TlsFilesError if there has never been a valid one."""
-        return self._find_client(alpn=())
+        pair = None if self.settings.is_empty else self._client_pair.get()
+        authorities = None if self.settings.is_self_signed else self._find_authorities()
+        return self._client_for(pair, authorities, alpn)
 
     def grpc_context(self) -> ssl.SSLContext:
         """Return a context that a gRPC client may keep: each connection uses the files of its moment.
@@ -111,7 +113,7 @@ class Credentials:
         Raise TlsFilesError.
         """
         context = _CurrentContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.find = lambda: self._find_client(alpn=ALPN_HTTP2)
+        context.find = lambda: self.client_context(ALPN_HTTP2)
         context.find()
         return context
 
@@ -159,11 +161,6 @@ class Credentials:
             ends[bundle.path] = find_bundle_expiry(bundle.content, [file.content for file in own], now=time.time())
         ends |= {file.path: find_first_expiry(file.content) for file in own}
         return {path: end for path, end in ends.items() if end is not None}
-
-    def _find_client(self, *, alpn: tuple[str, ...]) -> ClientContext:
-        pair = None if self.settings.is_empty else self._client_pair.get()
-        authorities = None if self.settings.is_self_signed else self._find_authorities()
-        return self._client_for(pair, authorities, alpn)
 
     def _find_authorities(self) -> PemFile | None:
         """Return None if the system's CAs count."""
