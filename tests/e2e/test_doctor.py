@@ -20,8 +20,9 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdkit import admin
 from etcdkit.admin.doctor.checks import CHECKS
-from etcdkit.base.certificate_expiry import find_expiry, find_first_expiry
+from etcdkit.base.certificate_expiry import find_first_expiry
 from etcdkit.base.errors import NoSpace
+from etcdkit.base.x509 import read_der
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
@@ -283,7 +284,7 @@ def test_the_end_of_a_certificate_is_read_as_a_library_reads_it(tmp_path, days):
         noted = pem.replace(b"-----\n", b"-----\nComment: " + note + b"\n\n", 1)
         assert find_first_expiry(later + noted) == find_first_expiry(later)
     der = certificate.public_bytes(Encoding.DER)
-    assert {find_expiry(der[:length]) for length in range(len(der))} == {None, find_expiry(der)}
+    assert {cut.expiry for length in range(len(der)) if (cut := read_der(der[:length]))} == {read_der(der).expiry}
 
 
 def test_the_alarm_corrupt_stays_until_the_operator_disarms_it():

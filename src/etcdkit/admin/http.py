@@ -18,7 +18,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from etcdkit.base.go_text import quote
-from etcdkit.base.urls import Url, split_host_port
+from etcdkit.base.urls import Url, join_host_port, split_host_port
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.http1.request_head import HttpAnswer, format_head
@@ -106,9 +106,8 @@ def _connect(url: Url, limits: Limits) -> socket.socket:
         raise NoResponse(dial_text(f"{host}:{port}", error), is_connection=True) from None
     first: NoResponse | None = None
     for family, address in found:
-        shown = f"[{address[0]!s}]:{address[1]!s}" if family == socket.AF_INET6 else f"{address[0]!s}:{address[1]!s}"
         try:
-            return _dial(family, address, shown, limits)
+            return _dial(family, address, join_host_port(*address[:2]), limits)
         except NoResponse as error:
             first = first or error
     assert first is not None

@@ -7,16 +7,10 @@ from datetime import UTC, datetime
 from math import inf
 from typing import Final
 
-from etcdkit.base.x509 import X509Fields, read_certificates, read_der
+from etcdkit.base.x509 import X509Fields, read_certificates
 
 # From here on, members and `etcdctl doctor` warn. The alert rule has the same value.
 WARNING_SECONDS: Final = 30 * 24 * 3600
-
-
-def find_expiry(der: bytes) -> int | None:
-    """Return the end of a certificate's validity in Unix seconds; None if this is no certificate."""
-    certificate = read_der(der)
-    return None if certificate is None else certificate.expiry
 
 
 def find_first_expiry(pem: bytes, *, after: float = -inf) -> int | None:

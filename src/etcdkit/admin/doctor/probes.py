@@ -14,11 +14,12 @@ from typing import Final
 from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import fetch_metrics, fetch_page, parse_metrics
-from etcdkit.base.certificate_expiry import find_expiry
 from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty, UserNotFound
 from etcdkit.base.urls import split_host_port
+from etcdkit.base.x509 import read_der
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.transport.dial.context import make_context
 
 # The header Date has whole seconds, and a server may keep one for a second.
 DATE_AGE_SECONDS_MAX: Final = 2.0
@@ -47,12 +48,12 @@ def read_expiry(url: str, seconds: float) -> int:
     host, port = split_host_port(endpoint.shown)
     with (
         socket.create_connection((host, int(port)), seconds) as plain,
-        _anonymous_context().wrap_socket(plain, server_hostname=host) as secure,
+        make_context(None, verify=False).wrap_socket(plain, server_hostname=host) as secure,
     ):
-        expiry = find_expiry(secure.getpeercert(binary_form=True) or b"")
-    if expiry is None:
+        certificate = read_der(secure.getpeercert(binary_form=True) or b"")
+    if certificate is None:
         raise ValueError("its date cannot be read")
-    return expiry
+    return certificate.expiry
 
 
 def has_retention_flag(endpoint: str, context: ssl.SSLContext | None, seconds: float) -> bool:
@@ -67,12 +68,12 @@ def has_retention_flag(endpoint: str, context: ssl.SSLContext | None, seconds: f
 async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: bool) -> tuple[bool, bool]:
     """Return whether a client without a password and a certificate may read v3 keys, and whether it gets v2 keys.
 
-    Raise ConnectionError if the port neither serves nor refuses it.
+    Raise ConnectionError if the port neither serves nor refuses it. The server is not verified: send it no secret.
     """
     # Go's peer port begins TLS twice for gRPC, so no request arrives.
     may_be_silent, has_v2_keys = is_peer and uses_tls, False
     try:
-        context = _anonymous_context() if uses_tls else None
+        context = make_context(None, verify=False) if uses_tls else None
         has_v2_keys = lists_keys(await asyncio.to_thread(fetch_page, url, KEYS_PATH, context, seconds=seconds))
     except TimeoutError:
         raise ConnectionError("no answer in time") from None
@@ -80,7 +81,7 @@ async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: b
         if str(error).startswith("dial "):
             raise ConnectionError(str(error)) from None
         may_be_silent = may_be_silent or uses_tls  # It wants a certificate.
-    context = _anonymous_context() if uses_tls else None
+    context = make_context(None, verify=False) if uses_tls else None
     async with AsyncRpcClient([url], dial_timeout=seconds, command_timeout=seconds, ssl_context=context) as client:
         try:
             await client.kv.get(b"\0", count_only=True, serializable=True)
@@ -89,11 +90,3 @@ async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: b
                 return False, has_v2_keys
             raise ConnectionError(str(error)) from None
     return True, has_v2_keys
-
-
-def _anonymous_context() -> ssl.SSLContext:
-    """It verifies nothing, so no secret may be sent with it."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
