@@ -17,7 +17,6 @@ from etcdkit.api.v2.keys import KeysHandler
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.api.v2.members import MembersHandler
 from etcdkit.api.v2.stats import StatsHandler
-from etcdkit.base.urls import read_urls
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.v2_guard import is_open_unasked, is_v2_served
 from etcdkit.server.server import Server
@@ -48,7 +47,6 @@ def build_v2_api(server: Server, config: Config, leader_since: LeaderSince, traf
         server.cluster.reconfiguration,
         server.leader,
         access,
-        read_urls=read_urls,
         is_authentication_on=lambda: server.auth.is_enabled,
     )
     stats = StatsHandler(server.raft, server.membership, v2store, server.peers.network, leader_since, time.time_ns)

@@ -28,6 +28,7 @@ from etcdkit.api.v2.exchange import (
 )
 from etcdkit.base.errors import EtcdError, MemberExist, MemberNotFound, PeerURLExist
 from etcdkit.base.ids import format_id
+from etcdkit.base.urls import read_urls
 from etcdkit.server.membership.leader_view import LeaderView
 from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.state.members import ClusterMembership, Member
@@ -45,9 +46,6 @@ _CONFLICTS: Final[dict[type[EtcdError], str]] = {
 _ID: Final = re.compile(r"[0-9a-fA-F]+")
 _ID_END: Final = 1 << 64
 
-# Returns a member's URLs in their stored form, sorted. Raises ValueError if one is invalid.
-ReadUrls = Callable[[Sequence[str]], Sequence[str]]
-
 
 class MembersHandler:
     """The handler of one member."""
@@ -59,14 +57,12 @@ class MembersHandler:
         leader: LeaderView,
         access: V2Access,
         *,
-        read_urls: ReadUrls,
         is_authentication_on: Callable[[], bool],
     ) -> None:
         self._membership = membership
         self._reconfiguration = reconfiguration
         self._leader = leader
         self._access = access
-        self._read_urls = read_urls
         self._is_authentication_on = is_authentication_on
         self._cluster_field = f"X-Etcd-Cluster-Id: {format_id(membership.cluster_id)}\r\n".encode()
 
@@ -148,7 +144,7 @@ class MembersHandler:
             text = f"Bad Content-Type {content_type}, accept application/json"
             raise Refusal(message_response(415, text))
         try:
-            return self._read_urls(_find_peer_urls(parse_whole(request.body.decode("utf-8", "replace"))))
+            return read_urls(_find_peer_urls(parse_whole(request.body.decode("utf-8", "replace"))))
         except ValueError as error:  # includes JsonError
             raise Refusal(message_response(400, str(error))) from None
 
