@@ -82,3 +82,39 @@ def test_entries_that_only_go_writes(tmp_path: Path, leads: str) -> None:
             member = cluster.add_member(binary=binaries[kind], flags=FLAGS)
             wait_same(cluster)
             remove_member(cluster, member)
+
+
+def field(number: int, content: bytes) -> bytes:
+    return bytes([number << 3 | 2, len(content)]) + content
+
+
+def test_what_only_go_cannot_parse_does_not_enter_the_log(tmp_path: Path) -> None:
+    """A Go member skips such an entry, or ends at it, and again at each start. Python's parser takes them all."""
+    key, key_as_number, id_as_bytes = field(1, b"k"), b"\x08\x01", field(1, b"")
+    bad_put, replaced = field(2, field(2, key + key_as_number)), field(2, field(4, b"\xff") + field(2, key))
+    requests = [
+        ("KV/Put", key + key_as_number),
+        ("KV/DeleteRange", key + key_as_number),
+        *(("KV/Txn", txn) for level in (bad_put, replaced) for txn in (level, field(2, field(4, level)))),
+        ("KV/Txn", field(2, field(4, field(1, field(3, b"k") + id_as_bytes)))),
+        ("KV/Compact", b"\x08\x01" + id_as_bytes),
+        ("KV/Compact", b"\x08\x02\x10\x01" + id_as_bytes),
+        ("Lease/LeaseGrant", b"\x08\x3c" + id_as_bytes),
+        ("Lease/LeaseRevoke", id_as_bytes),
+        ("Maintenance/Alarm", id_as_bytes),
+        ("Auth/RoleAdd", key + key_as_number),
+        ("Auth/UserAdd", key + key_as_number + field(2, b"secret")),
+    ]
+    binaries = [binary_of(OURS), go_etcd("3.5.36") / "etcd"]
+    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"]) as cluster:
+        ours, real = cluster.members
+        with Client(ours.endpoint) as client, Client(real.endpoint) as witness:
+            for method, request in requests:
+                assert "unmarshalling" in witness.status(method, request)[1], (method, request)
+                client.status(method, request)
+                assert witness.status("KV/Put", key) == (0, ""), (method, request)
+                revisions = {
+                    each.call("KV/Range", pb.RangeRequest(key=b"k"), pb.RangeResponse).header.revision
+                    for each in (client, witness)
+                }
+                assert len(revisions) == 1, (method, request)

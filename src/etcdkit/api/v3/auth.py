@@ -73,7 +73,7 @@ class AuthApi:
 
     def _proposing(self, kind: int, request_type: type[Message]) -> Callable[[Call], None]:
         def propose(call: Call, request: Any) -> None:
-            self._dispatcher.propose(call, kind, request, call.message)
+            self._dispatcher.propose(call, kind, request, request.SerializeToString())
 
         return unary(request_type.FromString, propose)
 

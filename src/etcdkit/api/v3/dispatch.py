@@ -144,6 +144,16 @@ def auth_info_of(call: Call) -> AuthInfo | None:
     return user if isinstance(user, AuthInfo) else None
 
 
+def known_bytes(request: Any) -> bytes:
+    """Encode a client's request again, for the log.
+
+    Our parser takes a field of the wrong type for an unknown one. A Go member would skip the entry, or end.
+    """
+    request.DiscardUnknownFields()
+    body: bytes = request.SerializeToString()
+    return body
+
+
 def refuse(call: Call, error: EtcdError | DecodeError) -> None:
     """Answer a request that is refused before it reaches the service."""
     if isinstance(error, EtcdError):
@@ -157,7 +167,9 @@ def unary(parse: Callable[[bytes], Any], handle: Callable[[Call, Any], None]) ->
 
     def handle_call(call: Call) -> None:
         try:
-            handle(call, parse(call.message))
+            request = parse(call.message)
+            request.DiscardUnknownFields()
+            handle(call, request)
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 

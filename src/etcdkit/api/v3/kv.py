@@ -8,8 +8,9 @@ from __future__ import annotations
 import asyncio
 
 from google.protobuf.message import DecodeError
+from google.protobuf.unknown_fields import UnknownFieldSet
 
-from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, refuse
+from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, known_bytes, refuse
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import run_in_turns
@@ -66,7 +67,9 @@ class KvApi:
             body = call.message
             request = _parse_put(body)
             check_put_request(request)
-            self._dispatcher.propose(call, kinds.PUT, request, body)
+            self._dispatcher.propose(
+                call, kinds.PUT, request, known_bytes(request) if UnknownFieldSet(request) else body
+            )
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
@@ -80,37 +83,35 @@ class KvApi:
 
     def delete_range(self, call: Call) -> None:
         try:
-            body = call.message
-            request = _parse_delete(body)
+            request = _parse_delete(call.message)
             check_delete_request(request)
-            self._dispatcher.propose(call, kinds.DELETE_RANGE, request, body)
+            self._dispatcher.propose(call, kinds.DELETE_RANGE, request, known_bytes(request))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
     def txn(self, call: Call) -> None:
         try:
-            body = call.message
-            request = _parse_txn(body)
+            request = _parse_txn(call.message)
             plan = begin_txn_check(request, self._txn_ops_max, self._checks_sort_order)
             if is_txn_readonly(plan):
                 call_id = self._dispatcher.take_call_id(call)
                 serializable = is_txn_serializable(plan)
                 self._reads.submit_readonly_txn(call_id, plan, serializable=serializable, auth_info=auth_info_of(call))
             elif plan.is_flat:
-                self._dispatcher.propose(call, kinds.TXN, plan, body)
+                self._dispatcher.propose(call, kinds.TXN, plan, known_bytes(request))
             else:
                 steps = check_nested_steps(plan, self._txn_ops_max, self._checks_sort_order)
                 if next(steps, True):  # it has ended in its first slice
-                    self._dispatcher.propose(call, kinds.TXN, plan, body)
+                    self._dispatcher.propose(call, kinds.TXN, plan, known_bytes(request))
                 else:
-                    self._dispatcher.start(call, self._propose_checked(call, plan, steps))
+                    self._dispatcher.start(call, self._propose_checked(call, plan, known_bytes(request), steps))
         except (EtcdError, DecodeError) as error:
             refuse(call, error)
 
-    async def _propose_checked(self, call: Call, plan: TxnPlan, steps: Steps[None]) -> None:
+    async def _propose_checked(self, call: Call, plan: TxnPlan, body: bytes, steps: Steps[None]) -> None:
         async with self._long_check:
             await run_in_turns(steps)
-        self._dispatcher.propose(call, kinds.TXN, plan, call.message)
+        self._dispatcher.propose(call, kinds.TXN, plan, body)
 
     async def _compact_physically(self, request: rpc_pb2.CompactionRequest, auth_info: AuthInfo | None) -> bytes:
         answer = await self._service.call(kinds.COMPACTION, request, auth_info)
@@ -119,8 +120,8 @@ class KvApi:
 
     def compact(self, call: Call) -> None:
         try:
-            body = call.message
-            request = _parse_compaction(body)
+            request = _parse_compaction(call.message)
+            body = known_bytes(request)
             if request.physical:
                 self._dispatcher.answer_later(call, self._compact_physically(request, auth_info_of(call)))
             else:

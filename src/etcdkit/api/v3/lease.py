@@ -58,7 +58,7 @@ class LeaseApi:
         self._dispatcher.propose(call, kinds.LEASE_GRANT, request, request.SerializeToString())
 
     def _revoke(self, call: Call, request: rpc_pb2.LeaseRevokeRequest) -> None:
-        self._dispatcher.propose(call, kinds.LEASE_REVOKE, request, call.message)
+        self._dispatcher.propose(call, kinds.LEASE_REVOKE, request, request.SerializeToString())
 
     def _time_to_live(self, call: Call, request: rpc_pb2.LeaseTimeToLiveRequest) -> None:
         self._dispatcher.answer_later(call, self._describe(request, auth_info_of(call) or NO_AUTH_INFO))

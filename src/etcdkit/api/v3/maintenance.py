@@ -52,7 +52,7 @@ class MaintenanceApi:
         self.downgrade = unary(rpc_pb2.DowngradeRequest.FromString, self._downgrade)
 
     def _alarm(self, call: Call, request: rpc_pb2.AlarmRequest) -> None:
-        self._dispatcher.propose(call, kinds.ALARM, request, call.message)
+        self._dispatcher.propose(call, kinds.ALARM, request, request.SerializeToString())
 
     def _status(self, call: Call, request: rpc_pb2.StatusRequest) -> None:
         call.respond(self._header.encode(0) + self._maintenance.status().SerializeToString())

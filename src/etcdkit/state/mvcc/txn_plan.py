@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
+from google.protobuf.unknown_fields import UnknownFieldSet
 
 from etcdkit.base.errors import INTERNAL, EtcdError, TooManyOps
 from etcdkit.base.varint import decode_varint
@@ -36,6 +37,7 @@ _KINDS: Final[dict[str, int]] = {
     "request_range": RANGE,
     "request_delete_range": DELETE_RANGE,
 }
+_MESSAGES: Final[dict[int, Any]] = {RANGE: RangeRequest, PUT: PutRequest, DELETE_RANGE: DeleteRangeRequest}
 
 
 class Op:
@@ -124,16 +126,17 @@ def walk_steps(root: TxnPlan, visit: Callable[[TxnPlan], None] | None = None) ->
 
 def read_nested(span: Span, ops_max: int = NO_LIMIT) -> TxnPlan:
     """Parse one nested level. Raise EtcdError(INTERNAL) if its bytes are not a transaction, or TooManyOps."""
-    extra = NO_LIMIT if ops_max == NO_LIMIT else EXTRA_FIELDS_MAX
+    is_new = ops_max != NO_LIMIT
+    extra = EXTRA_FIELDS_MAX if is_new else NO_LIMIT
     data = span.data
     compares: list[Compare] = []
     branches: dict[int, list[Op]] = {2: [], 3: []}
     try:
         for number, start, stop in _fields(data, span.start, span.stop, 3 * ops_max + extra):
             if number == 1:
-                compares.append(Compare.FromString(data[start:stop]))
+                compares.append(_parse(Compare, data[start:stop], is_new))
             elif number in branches:
-                branches[number].append(_read_op(data, start, stop, 1 + extra))
+                branches[number].append(_read_op(data, start, stop, 1 + extra, is_new))
     except (DecodeError, ValueError) as error:
         raise malformed() from error
     if max(len(compares), len(branches[2]), len(branches[3])) > ops_max:
@@ -157,18 +160,27 @@ def _ops_of(messages: list[RequestOp]) -> list[Op]:
     return ops
 
 
-def _read_op(data: bytes, start: int, stop: int, fields_max: int) -> Op:
+def _read_op(data: bytes, start: int, stop: int, fields_max: int, is_new: bool) -> Op:
     op = Op(NOTHING, None)
     for number, inner_start, inner_stop in _fields(data, start, stop, fields_max):
+        if is_new and op.kind == TXN and number <= TXN:
+            raise ValueError("a nested transaction is replaced, so it would enter the log unchecked")
         if number == TXN:
             op = Op(TXN, Span(data, inner_start, inner_stop))
-        elif number == PUT:
-            op = Op(PUT, PutRequest.FromString(data[inner_start:inner_stop]))
-        elif number == RANGE:
-            op = Op(RANGE, RangeRequest.FromString(data[inner_start:inner_stop]))
-        elif number == DELETE_RANGE:
-            op = Op(DELETE_RANGE, DeleteRangeRequest.FromString(data[inner_start:inner_stop]))
+        elif number in _MESSAGES:
+            op = Op(number, _parse(_MESSAGES[number], data[inner_start:inner_stop], is_new))
     return op
+
+
+def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
+    """Nested levels enter the log as the client sent them, and a Go member ends at a field of the wrong type."""
+    message = kind.FromString(data)
+    if is_new and (unknown := UnknownFieldSet(message)):
+        if len(unknown) > EXTRA_FIELDS_MAX or any(
+            one.field_number in kind.DESCRIPTOR.fields_by_number for one in unknown
+        ):
+            raise ValueError("a field has the wrong wire type, or too many are unknown")
+    return message
 
 
 def _fields(data: bytes, position: int, stop: int, fields_max: int) -> Iterator[tuple[int, int, int]]:
