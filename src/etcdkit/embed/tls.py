@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import parse_url
+from etcdkit.base.urls import is_address, parse_url
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -131,11 +131,8 @@ def _choose_local_ip(config: Config, log: logging.Logger) -> str:
     if not config.set_member_local_addr:
         return ""
     urls = config.initial_advertise_peer_urls
-    for url in map(parse_url, urls):
-        try:
-            address = ipaddress.ip_address(url.hostname)
-        except ValueError:
-            continue
+    hosts = (parse_url(url).hostname for url in urls)
+    for address in map(ipaddress.ip_address, filter(is_address, hosts)):
         if not (address.is_loopback or address.is_unspecified):
             log_info(log, "setting member local address", LocalAddr=str(address))
             return str(address)

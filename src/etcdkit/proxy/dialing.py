@@ -8,7 +8,7 @@ import socket
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from etcdkit.base.urls import join_host_port
+from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
@@ -25,9 +25,9 @@ class DialFailed(Exception):
     """The member cannot be reached; `str()` is Go's text."""
 
 
-async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, seconds_max: float) -> ProtocolT:
+async def dial(target: SrvTarget, factory: Callable[[], ProtocolT], *, seconds_max: float) -> ProtocolT:
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
-    transport, protocol = await _wait_dial(connect_tcp(factory, host, port), host, port, seconds_max)
+    transport, protocol = await _wait_dial(connect_tcp(factory, target.host, target.port), target, seconds_max)
     sock = transport.get_extra_info("socket")
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
@@ -35,19 +35,19 @@ async def dial(host: str, port: int, factory: Callable[[], ProtocolT], *, second
     return protocol
 
 
-async def probe(host: str, port: int, *, seconds_max: float) -> None:
+async def probe(target: SrvTarget, *, seconds_max: float) -> None:
     """Open a connection and close it again. Raise DialFailed."""
-    await _wait_dial(connect_tcp(_Closing, host, port), host, port, seconds_max)
+    await _wait_dial(connect_tcp(_Closing, target.host, target.port), target, seconds_max)
 
 
-async def _wait_dial(attempt: Awaitable[ResultT], host: str, port: int, seconds_max: float) -> ResultT:
+async def _wait_dial(attempt: Awaitable[ResultT], target: SrvTarget, seconds_max: float) -> ResultT:
     try:
         async with asyncio.timeout(seconds_max):
             return await attempt
     except HandshakeFailed as error:
-        raise DialFailed(f"{join_host_port(host, port)}: {error}") from None
+        raise DialFailed(f"{target.address}: {error}") from None
     except (OSError, UnicodeError) as error:
-        raise DialFailed(dial_text(join_host_port(host, port), error)) from None
+        raise DialFailed(dial_text(target.address, error)) from None
 
 
 class _Closing(asyncio.Protocol):
@@ -63,7 +63,7 @@ class CertificateCheck:
         self._credentials = Credentials(TlsSettings(trusted_ca_file=trusted_ca_file), log)
         self._credentials.client_context()
 
-    async def check(self, host: str, port: int, server_name: str, *, seconds_max: float) -> None:
+    async def check(self, target: SrvTarget, server_name: str, *, seconds_max: float) -> None:
         """Raise DialFailed unless the server has a trusted certificate for `server_name`."""
         client = TlsClient(self._credentials, loop=asyncio.get_running_loop())
-        await _wait_dial(client.connect(host, port, _Closing, name=server_name), host, port, seconds_max)
+        await _wait_dial(client.connect(target.host, target.port, _Closing, name=server_name), target, seconds_max)

@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.urls import join_host_port
 from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, probe
@@ -48,7 +47,7 @@ class Discovered:
 
     @property
     def url(self) -> str:
-        return f"{self.scheme}://{join_host_port(self.target.host, self.target.port)}"
+        return f"{self.scheme}://{self.target.address}"
 
 
 async def discover_endpoints(settings: SrvSettings, log: logging.Logger, dns: Dns | None = None) -> list[Discovered]:
@@ -106,12 +105,11 @@ async def _find_fault(settings: SrvSettings, endpoint: Discovered, check: Certif
     """Return why the endpoint is not used, or an empty text."""
     if endpoint.scheme != "https":
         return f'"{endpoint.url}" is insecure'
-    target = endpoint.target
     try:
         if check is not None:
-            await check.check(target.host, target.port, settings.domain, seconds_max=VALIDATION_SECONDS_MAX)
+            await check.check(endpoint.target, settings.domain, seconds_max=VALIDATION_SECONDS_MAX)
         else:
-            await probe(target.host, target.port, seconds_max=VALIDATION_SECONDS_MAX)
+            await probe(endpoint.target, seconds_max=VALIDATION_SECONDS_MAX)
     except DialFailed as error:
         return f'"{endpoint.url}" failed to dial ({error})'
     return ""

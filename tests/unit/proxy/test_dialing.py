@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.log import silent_logger
+from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.transport.dial.reasons import dial_text
 from tests.certificates import Authority
@@ -32,7 +33,8 @@ def test_errors_read_as_those_of_go(error: Exception, text: str) -> None:
 
 def test_a_port_without_a_server() -> None:
     port = free_port()
-    for attempt in (dial("127.0.0.1", port, asyncio.Protocol, seconds_max=9), probe("127.0.0.1", port, seconds_max=9)):
+    target = SrvTarget("127.0.0.1", port)
+    for attempt in (dial(target, asyncio.Protocol, seconds_max=9), probe(target, seconds_max=9)):
         with pytest.raises(DialFailed, match=f"dial tcp 127.0.0.1:{port}: connect: connection refused"):
             asyncio.run(attempt)
 
@@ -47,7 +49,7 @@ def test_only_a_trusted_certificate_with_the_right_name_is_good(tmp_path: Path) 
         async with server("s", tls=tls) as port:
             try:
                 checks = CertificateCheck(str(authority.cert), silent_logger())
-                await checks.check("127.0.0.1", port, name, seconds_max=PATIENCE_SECONDS)
+                await checks.check(SrvTarget("127.0.0.1", port), name, seconds_max=PATIENCE_SECONDS)
             except DialFailed as error:
                 return str(error).partition(": ")[2]
             return ""

@@ -46,6 +46,10 @@ class SrvTarget(NamedTuple):
     priority: int = 0
     weight: int = 0
 
+    @property
+    def address(self) -> str:
+        return join_host_port(self.host, self.port)
+
 
 class LookupFailed(Exception):
     """The DNS lookup failed; `str()` is the reason."""
@@ -110,7 +114,7 @@ async def _find_members(config: Config, scheme: str, service: str, dns: Dns) -> 
         except LookupFailed as error:
             fault = str(error)
             continue
-        url = f"{scheme}://{join_host_port(target.host, target.port)}"
+        url = f"{scheme}://{target.address}"
         own = advertised.get(address)
         if own is not None and parse_url(own).scheme != scheme:
             fault = f"bootstrap at {url} from DNS for {service} has scheme mismatch with expected peer {own}"

@@ -12,7 +12,6 @@ from typing import Final
 
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.base.urls import join_host_port
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.proxy.gateway.tunnel import TunnelEnd
@@ -54,14 +53,13 @@ class TcpGateway:
 
     async def _connect(self, client: TunnelEnd) -> None:
         while (remote := self._remotes.pick()) is not None:
-            target = remote.target
             try:
                 await self._verify(remote)
-                member = await dial(target.host, target.port, TunnelEnd, seconds_max=DIAL_SECONDS_MAX)
+                member = await dial(remote.target, TunnelEnd, seconds_max=DIAL_SECONDS_MAX)
             except DialFailed as error:
                 remote.is_active = False
                 text = "deactivated endpoint"
-                log_warn(self._log, text, address=_address(remote), interval=self._interval, error=str(error))
+                log_warn(self._log, text, address=remote.target.address, interval=self._interval, error=str(error))
                 continue
             client.join(member)
             return
@@ -69,19 +67,18 @@ class TcpGateway:
 
     async def _verify(self, remote: GatewayEndpoint) -> None:
         if self._check is not None and remote.server_name:
-            target = remote.target
-            await self._check.check(target.host, target.port, remote.server_name, seconds_max=DIAL_SECONDS_MAX)
+            await self._check.check(remote.target, remote.server_name, seconds_max=DIAL_SECONDS_MAX)
 
     async def _retry(self, remote: GatewayEndpoint) -> None:
         try:
             await self._verify(remote)
-            await probe(remote.target.host, remote.target.port, seconds_max=DIAL_SECONDS_MAX)
+            await probe(remote.target, seconds_max=DIAL_SECONDS_MAX)
         except DialFailed as error:
             text = "failed to activate endpoint (stay inactive for another interval)"
-            log_warn(self._log, text, address=_address(remote), interval=self._interval, error=str(error))
+            log_warn(self._log, text, address=remote.target.address, interval=self._interval, error=str(error))
             return
         remote.is_active = True
-        log_info(self._log, "activated", address=_address(remote))
+        log_info(self._log, "activated", address=remote.target.address)
 
     @property
     def _interval(self) -> Duration:
@@ -89,7 +86,3 @@ class TcpGateway:
 
     def _on_failure(self, error: BaseException) -> None:
         log_warn(self._log, "a connection could not be forwarded", error=repr(error))
-
-
-def _address(remote: GatewayEndpoint) -> str:
-    return join_host_port(remote.target.host, remote.target.port)

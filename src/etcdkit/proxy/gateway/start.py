@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info
-from etcdkit.base.urls import UrlError, join_host_port, parse_url, split_host_port
+from etcdkit.base.urls import UrlError, parse_url, split_host_port
 from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
@@ -61,8 +61,7 @@ async def run_gateway(settings: GatewaySettings, log: logging.Logger) -> None:
     await listener.start()
     try:
         notify_ready(log)
-        addresses = [join_host_port(remote.target.host, remote.target.port) for remote in remotes]
-        log_info(log, "ready to proxy client requests", endpoints=addresses)
+        log_info(log, "ready to proxy client requests", endpoints=[remote.target.address for remote in remotes])
         await gateway.keep_retrying()
     finally:
         listener.close()

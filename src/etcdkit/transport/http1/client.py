@@ -118,7 +118,8 @@ class ClientConnection(asyncio.Protocol):
 
     def eof_received(self) -> bool:
         if self._reader is not None and self._parser is not None and self._parser.ends_with_connection:
-            self.data_received(b"")
+            reader, self._reader = self._reader, None
+            reader.on_end()
         self.close()  # without waiting for the rest of a request that the server does not read
         return False
 

@@ -1,7 +1,7 @@
 """Parses an HTTP/1.1 response, without a socket.
 
     parser = AnswerParser()
-    while not parser.is_complete:
+    while not parser.is_complete:                     # or until the end, if `ends_with_connection`
         body += parser.feed(connection.receive())
 
 `http1.client` uses it. httptools would keep any amount, so the parser limits what an answer may cost.
@@ -50,15 +50,7 @@ class AnswerParser:
         return {name.decode("latin-1"): value.decode("latin-1") for name, value in self.fields}
 
     def feed(self, data: bytes) -> bytes:
-        """Take what was received and return what it has of the body. Raise HttpFailed.
-
-        No data means that the other side has closed the connection.
-        """
-        if not data:
-            if not self.ends_with_connection:
-                raise HttpFailed(CUT_OFF_TEXT)
-            self.is_complete = True
-            return b""
+        """Take what was received and return what it has of the body. Raise HttpFailed."""
         try:
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:

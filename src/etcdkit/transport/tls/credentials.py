@@ -47,7 +47,7 @@ from etcdkit.transport.tls.connection import TlsRefused
 from etcdkit.transport.tls.files import KeyPair, read_authorities, read_key_pair
 from etcdkit.transport.tls.files import TlsFilesError as TlsFilesError
 from etcdkit.transport.tls.own_certificate import CURES, CertificateFault, find_own_fault, is_sound
-from etcdkit.transport.tls.revocation import FileState, RevocationList, Revoked, file_state
+from etcdkit.transport.tls.revocation import FileState, RevocationList, file_state
 from etcdkit.transport.tls.sessions import ServerContext
 from etcdkit.transport.tls.settings import TlsSettings
 
@@ -89,7 +89,7 @@ class Credentials:
         try:
             if self.revoked is not None:
                 self.revoked.check([])
-        except Revoked as error:
+        except TlsRefused as error:
             log_warn(self._log, "every certificate is refused until the CRL file can be read", error=str(error))
 
     def server_context(self) -> ServerContext | LenientContext:

@@ -32,10 +32,6 @@ def file_state(path: str) -> FileState:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
 
 
-class Revoked(TlsRefused):
-    """The certificate is revoked, or the list cannot be read."""
-
-
 class RevocationList:
     """The file of `--client-crl-file` or `--peer-crl-file`."""
 
@@ -47,11 +43,11 @@ class RevocationList:
         self._issuer: Name | None = None
 
     def check(self, serials: list[int]) -> None:
-        """Raise Revoked if one of `serials` is in the list, or if the list cannot be read."""
+        """Raise TlsRefused if one of `serials` is in the list, or if the list cannot be read."""
         self._refresh()
         for serial in serials:
             if serial in self._serials:
-                raise Revoked(f"transport: certificate serial {serial:x} revoked")
+                raise TlsRefused(f"transport: certificate serial {serial:x} revoked")
 
     def check_server(self, chain: Sequence[X509Fields]) -> None:
         """Like `check`, but only for certificates from the list's issuer: servers may have a CA of their own."""
@@ -75,9 +71,9 @@ class RevocationList:
                 self._serials, self._issuer = frozenset(entry.serial_number for entry in found), found.issuer
                 self._state = state
         except OSError as error:
-            raise Revoked(f"open {self._path}: {(error.strerror or str(error)).lower()}") from None
+            raise TlsRefused(f"open {self._path}: {(error.strerror or str(error)).lower()}") from None
         except ValueError as error:
-            raise Revoked(f"{self._path}: {error}") from None
+            raise TlsRefused(f"{self._path}: {error}") from None
 
 
 def _read(path: str, log: logging.Logger | None) -> CertificateRevocationList:

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.transport.tls.revocation import RevocationList, Revoked
+from etcdkit.transport.tls.connection import TlsRefused
+from etcdkit.transport.tls.revocation import RevocationList
 from tests.certificates import Authority
 from tests.unit.transport.tls.secure import kept_log
 
@@ -18,7 +19,7 @@ def test_serials_in_the_list_are_refused(tmp_path: Path, der: bool) -> None:
     revoked = RevocationList(str(authority.revoke(tmp_path / "crl", [bad], der=der)))
 
     revoked.check([good.serial])
-    with pytest.raises(Revoked, match=f"transport: certificate serial {bad.serial:x} revoked"):
+    with pytest.raises(TlsRefused, match=f"transport: certificate serial {bad.serial:x} revoked"):
         revoked.check([good.serial, bad.serial])
 
 
@@ -30,7 +31,7 @@ def test_a_changed_list_counts_at_once(tmp_path: Path) -> None:
     revoked.check([pair.serial])
 
     authority.revoke(path, [pair])
-    with pytest.raises(Revoked):
+    with pytest.raises(TlsRefused):
         revoked.check([pair.serial])
 
     authority.revoke(path, [])
@@ -41,10 +42,10 @@ def test_a_list_that_cannot_be_read_lets_nobody_in(tmp_path: Path) -> None:
     path = tmp_path / "crl"
     revoked = RevocationList(str(path))
 
-    with pytest.raises(Revoked, match="no such file"):
+    with pytest.raises(TlsRefused, match="no such file"):
         revoked.check([1])
     path.write_text("nonsense")
-    with pytest.raises(Revoked, match=f"^{path}: not a complete certificate revocation list"):
+    with pytest.raises(TlsRefused, match=f"^{path}: not a complete certificate revocation list"):
         revoked.check([1])
 
 
@@ -54,7 +55,7 @@ def test_a_damaged_list_is_not_skipped_for_the_next_one(tmp_path):
     path = authority.revoke(tmp_path / "crl", [bad])
     path.write_bytes(path.read_bytes()[:100] + b"\n" + authority.revoke(tmp_path / "other", []).read_bytes())
 
-    with pytest.raises(Revoked, match="not a complete certificate revocation list"):
+    with pytest.raises(TlsRefused, match="not a complete certificate revocation list"):
         RevocationList(str(path)).check([bad.serial])
 
 
