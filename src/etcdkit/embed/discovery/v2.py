@@ -74,7 +74,7 @@ class V2Discovery:
         self._directory = parts.path.rstrip("/")
         self._proxy = read_proxy(proxy)
         # As in etcd, there are no flags for this: the system's CAs are trusted, or those that SSL_CERT_FILE names.
-        self._tls = TlsClient(Credentials(TlsSettings(), log), loop=asyncio.get_running_loop())
+        self._credentials = Credentials(TlsSettings(), log)
         self._own_name = "" if member_id is None else format_id(member_id)
         self._log = log
         self._backoff = Backoff(log, url=self._base, unit_seconds=backoff_unit_seconds)
@@ -197,7 +197,7 @@ class V2Discovery:
                     timeout_seconds=timeout_seconds,
                     body_bytes_max=ANSWER_BYTES_MAX,
                     proxy=self._proxy,
-                    tls=self._tls,
+                    tls=TlsClient(self._credentials, loop=asyncio.get_running_loop()),
                 )
             except HttpFailed as error:
                 raise Unavailable(str(error)) from None
