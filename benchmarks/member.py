@@ -1,6 +1,7 @@
 """The contenders, and one running member of any; for clusters of three see `cluster`.
 
 All get the same flags (ours may get more: --our-flags) and a clean environment; all other settings are the defaults.
+The flags are those of the tests' harness. The start is not: here it is timed, so it is never forked or repeated.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from typing import Final
 
 from benchmarks.access import OPEN, Access
 from benchmarks.process import BenchError, cpu_seconds_of, end_process, start_process
-from etcdkit.testing.ports import free_port
+from tests.reference import free_port, member_flags, read_page
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 # tools/clients.sh unpacks it there.
@@ -133,19 +134,14 @@ def member_command(
     """Return the command for the member `name` of a cluster with these peer ports; its data is below `folder`."""
     client_url = f"{access.scheme}://127.0.0.1:{port}"
     peer_urls = {each: f"{access.peer_scheme}://127.0.0.1:{peer_port}" for each, peer_port in peer_ports.items()}
+    listed = ",".join(f"{each}={url}" for each, url in peer_urls.items())
     program = contender.executable
     if ENABLE_V2 in access.flags and program == CURRENT_ETCD:
         program = ETCD_35
     our_flags = shlex.split(os.environ.get(OUR_FLAGS_VARIABLE, "")) if contender is Contender.OURS else []
     return [
         str(program),
-        f"--name={name}",
-        f"--data-dir={folder / 'data'}",
-        f"--listen-client-urls={client_url}",
-        f"--advertise-client-urls={client_url}",
-        f"--listen-peer-urls={peer_urls[name]}",
-        f"--initial-advertise-peer-urls={peer_urls[name]}",
-        f"--initial-cluster={','.join(f'{each}={url}' for each, url in peer_urls.items())}",
+        *member_flags(name, folder / "data", client_url, peer_urls[name], listed),
         *access.flags,
         *(flag.replace("{folder}", str(folder)) for flag in our_flags),
     ]
@@ -174,15 +170,8 @@ def wait_until_healthy(
 
 
 def is_healthy(port: int, context: ssl.SSLContext | None = None) -> bool:
-    connection = (
-        http.client.HTTPConnection("127.0.0.1", port, timeout=START_SECONDS_MAX)
-        if context is None
-        else http.client.HTTPSConnection("127.0.0.1", port, timeout=START_SECONDS_MAX, context=context)
-    )
+    url = f"{'http' if context is None else 'https'}://127.0.0.1:{port}/health"
     try:
-        connection.request("GET", "/health")
-        return bool(json.loads(connection.getresponse().read()).get("health") == "true")
+        return bool(json.loads(read_page(url, context, timeout=START_SECONDS_MAX)[1]).get("health") == "true")
     except (OSError, http.client.HTTPException, ValueError):
         return False
-    finally:
-        connection.close()

@@ -12,6 +12,7 @@ import datetime
 import ipaddress
 import itertools
 import os
+import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -126,6 +127,40 @@ class Authority:
         temporary.write_bytes(builder.sign(self._key, hashes.SHA256()).public_bytes(encoding))
         os.replace(temporary, path)
         return path
+
+
+@dataclass(frozen=True)
+class Tls:
+    """The flags of members that speak https with clients and peers, and the files behind them."""
+
+    flags: tuple[str, ...]
+    authority: Authority | None = None
+    pair: Pair | None = None
+
+    @property
+    def ctl_flags(self) -> list[str]:
+        if self.authority is None:
+            return ["--insecure-transport=false", "--insecure-skip-tls-verify"]
+        return [f"--cacert={self.authority.cert}"]
+
+    def context(self) -> ssl.SSLContext:
+        """Return a new context for a client: one that gRPC has used offers HTTP/2."""
+        context = ssl.create_default_context(cafile=self.authority and self.authority.cert)
+        if self.authority is None:
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
+        return context
+
+
+SELF_SIGNED: Final = Tls(("--auto-tls", "--peer-auto-tls"))
+
+
+def make_tls(folder: Path) -> Tls:
+    """All members have one certificate, with the common name "member", and ask their peers for one."""
+    authority = Authority(folder, "ca")
+    pair = authority.issue("member")
+    peers = ("--peer-client-cert-auth", f"--peer-trusted-ca-file={authority.cert}")
+    return Tls((*pair.flags(), *pair.flags("peer-"), *peers), authority, pair)
 
 
 def _name(common_name: str) -> x509.Name:

@@ -1,12 +1,15 @@
-"""A cluster of real etcds (or of ours, by `binary`) on loopback; members can be stopped, restarted and added.
+"""The harness of the tests: a cluster of real etcds (or of any others, by `binaries`) on loopback.
 
     with start_reference_cluster(tmp_path, 3) as cluster:
         cluster.members[0].stop()
         cluster.members[0].restart()
         fourth = cluster.add_member()           # `member add` by the real etcdctl, then its process
 
+    start_reference_cluster(tmp_path, 3, tls=True, password="secret", hung="m2", small_disk=("m1", 100 * MIB))
+
 Rules
   * Names are m0, m1, ...; data and log of a member stand below the given path as `<name>.etcd` and `<name>.log`.
+  * Members run as they are shipped, and sync their files.
   * Ports are asked from the kernel for all founding members before the first one starts, for each must know the others.
     Should another process take one meanwhile, the founding is tried again with new ports and new directories.
   * A member's binary and flags may differ: `restart(binary=...)` puts another program into its place.
@@ -18,10 +21,16 @@ from __future__ import annotations
 import shutil
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from tests.patience import PATIENCE_SECONDS
+from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
+from etcdkit.client.rpc import RpcClient, method
+from etcdkit.pb import rpc_pb2 as pb
+from tests.certificates import Tls, make_tls
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import (
     START_ATTEMPTS_MAX,
     RunningEtcd,
@@ -31,71 +40,83 @@ from tests.reference import (
     start_reference_etcd,
     wait_until_healthy,
 )
+from tests.small_disk import SmallDisk, small_disk
+
+ROOT = b"root"
 
 
 class ClusterMember:
-    """One member: where it is reached, and its process of the moment."""
+    """One member: where it is reached, and its process of the moment. `binary` and `flags` count at the next start."""
 
-    def __init__(
-        self,
-        folder: Path,
-        name: str,
-        *,
-        client_port: int,
-        peer_port: int,
-        initial_cluster: str,
-        cluster_token: str,
-        binary: Path | None,
-        flags: Sequence[str],
-    ) -> None:
+    def __init__(self, cluster: RunningCluster, name: str, ports: tuple[int, int], data_dir: Path) -> None:
         self.name = name
-        self.client_url = f"http://127.0.0.1:{client_port}"
-        self.peer_url = f"http://127.0.0.1:{peer_port}"
-        self.data_dir = folder / f"{name}.etcd"
-        self.log_path = folder / f"{name}.log"
-        self._folder = folder
-        self._ports = client_port, peer_port
-        self._initial_cluster = initial_cluster
-        self._cluster_token = cluster_token
-        self._binary = binary
-        self._flags = flags
+        self.client_url, self.peer_url = (f"{cluster.scheme}://127.0.0.1:{port}" for port in ports)
+        self.data_dir = data_dir
+        self.log_path = cluster.folder / f"{name}.log"
+        self.initial_cluster = ""
+        self.binary: Path | None = None
+        self.flags: Sequence[str] = ()
         self.running: RunningEtcd | None = None
+        self._cluster = cluster
+        self._ports = ports
+        self._should_run = False
 
     @property
     def endpoint(self) -> str:
         """host:port of the client URL."""
         return self.client_url.partition("://")[2]
 
+    @property
+    def is_ours(self) -> bool:
+        return self.binary == ours_binary("etcd")
+
+    def count(self, text: str) -> int:
+        """Return how often its log has this text."""
+        return self.log_path.read_text(errors="replace").count(text) if self.log_path.exists() else 0
+
+    def check_alive(self) -> None:
+        """It may not have ended by itself: only `stop` and `kill` end it."""
+        if self.running is not None and self._should_run:
+            code = self.running.process.poll()
+            assert code is None, f"{self.name} ended with {code}:\n{self.running.log_tail()}"
+
     def start(self, *, wait: bool = True) -> None:
         """Start its process. Without `wait` nothing is known about it afterwards."""
+        cluster = self._cluster
         self.running = start_reference_etcd(
-            self._folder,
+            cluster.folder,
             name=self.name,
             client_port=self._ports[0],
             peer_port=self._ports[1],
-            cluster_token=self._cluster_token,
-            initial_cluster=self._initial_cluster,
+            client_scheme=cluster.scheme,
+            peer_scheme=cluster.scheme,
+            cluster_token=cluster.token,
+            initial_cluster=self.initial_cluster,
             data_dir=self.data_dir,
-            flags=self._flags,
-            binary=self._binary,
+            flags=[*cluster.access_flags, *self.flags],
+            binary=self.binary,
+            environment=cluster.environment,
             wait=wait,
         )
+        self._should_run = True
 
     def stop(self) -> None:
         """End it by SIGTERM; its directory stays."""
+        self._should_run = False
         if self.running is not None:
             self.running.stop()
 
     def kill(self) -> None:
         """End it as a crash would."""
+        self._should_run = False
         if self.running is not None:
             self.running.kill()
 
     def restart(self, *, binary: Path | None = None, flags: Sequence[str] | None = None, wait: bool = True) -> None:
         """Stop it where it runs, and start it again; by another program or with other flags when given."""
         self.stop()
-        self._binary = binary or self._binary
-        self._flags = self._flags if flags is None else flags
+        self.binary = binary or self.binary
+        self.flags = self.flags if flags is None else flags
         self.start(wait=wait)
 
     def wait_until_healthy(self) -> None:
@@ -107,16 +128,53 @@ class ClusterMember:
 class RunningCluster:
     """The members of one cluster, those added later included; removed ones too, unless taken out."""
 
-    def __init__(self, folder: Path, members: list[ClusterMember], *, cluster_token: str) -> None:
-        self.members = members
-        self._folder = folder
-        self._cluster_token = cluster_token
-        self._named_count = len(members)
+    def __init__(
+        self, folder: Path, *, token: str, tls: Tls | None, password: str, environment: Mapping[str, str] | None
+    ) -> None:
+        self.members: list[ClusterMember] = []
+        self.folder = folder
+        self.token = token
+        self.tls = tls
+        self.scheme = "https" if tls else "http"
+        self.environment = environment
+        # Of every member, whatever its own flags are. The usual cost makes each login take a tenth of a second.
+        self.access_flags = [*(tls.flags if tls else ()), *(["--bcrypt-cost=4"] if password else ())]
+        self.password = ""  # of root, once authentication is on
+        self.disk: SmallDisk | None = None
+        self._data_dirs: dict[str, Path] = {}  # those on the small disk
+        self._mounts = ExitStack()
+        self._named_count = 0
 
     @property
     def endpoints(self) -> str:
         """All client endpoints, as --endpoints wants them."""
-        return ",".join(member.endpoint for member in self.members)
+        return ",".join(member.client_url if self.tls else member.endpoint for member in self.members)
+
+    @property
+    def ctl_flags(self) -> list[str]:
+        """What etcdctl needs beside the endpoints."""
+        return [*(self.tls.ctl_flags if self.tls else ()), *([f"--user=root:{self.password}"] if self.password else ())]
+
+    def client(self, *members: ClusterMember, timeout: float = PATIENCE_SECONDS) -> RpcClient:
+        """Return a client of these members, or of all. If there is a password, it is root."""
+        return RpcClient(
+            [member.client_url for member in members or self.members],
+            ssl_context=self.tls.context() if self.tls else None,
+            user=ROOT if self.password else b"",
+            password=self.password.encode(),
+            command_timeout=timeout,
+        )
+
+    def new_member(self, ports: tuple[int, int] | None = None) -> ClusterMember:
+        """Return a member with the next name. It is neither started nor in `members`, and the others do not know it."""
+        name = f"m{self._named_count}"
+        self._named_count += 1
+        data_dir = self._data_dirs.get(name, self.folder / f"{name}.etcd")
+        return ClusterMember(self, name, ports or (free_port(), free_port()), data_dir)
+
+    def list_peers(self) -> str:
+        """Return the members as --initial-cluster wants them."""
+        return ",".join(f"{member.name}={member.peer_url}" for member in self.members)
 
     def wait_until_healthy(self) -> None:
         """Wait until every member with a living process serves."""
@@ -124,12 +182,14 @@ class RunningCluster:
             if member.running is not None and member.running.process.poll() is None:
                 member.wait_until_healthy()
 
-    def ctl(self, *arguments: str, ctl: Sequence[str] | None = None) -> str:
-        """Run the real etcdctl (or `ctl`) against all members; return its output. A failure raises, with its stderr."""
-        # `endpoint` asks each member, also one that is gone: then the usual 5 s are enough.
-        patience = [] if arguments[0] == "endpoint" else [f"--command-timeout={PATIENCE_SECONDS}s"]
+    def ctl(self, *arguments: str, ctl: Sequence[str] | None = None, at: ClusterMember | None = None) -> str:
+        """Return the output of the real etcdctl (or `ctl`), run against all members or `at`. A failure raises."""
+        # `endpoint` asks each member, also one that is gone, and a single member may lose a request in an election.
+        # Then the usual 5 s are enough.
+        patience = [] if arguments[0] == "endpoint" or at else [f"--command-timeout={PATIENCE_SECONDS}s"]
+        flags = [f"--endpoints={at.client_url if at else self.endpoints}", *self.ctl_flags, *patience]
         done = subprocess.run(
-            [*(ctl or [str(reference_binary("etcdctl"))]), f"--endpoints={self.endpoints}", *patience, *arguments],
+            [*(ctl or [str(reference_binary("etcdctl"))]), *flags, *arguments],
             capture_output=True,
             text=True,
             env=clean_environment(),
@@ -148,7 +208,7 @@ class RunningCluster:
     def leader(self) -> ClusterMember:
         """Return the member that calls itself the leader. Raise LookupError when none does."""
         rows = [line.split(", ") for line in self.ctl("endpoint", "status").splitlines()]
-        endpoints = {row[0] for row in rows if row[4] == "true"}
+        endpoints = {row[0].removeprefix("https://") for row in rows if row[4] == "true"}
         for member in self.members:
             if member.endpoint in endpoints:
                 return member
@@ -164,24 +224,13 @@ class RunningCluster:
         ctl: Sequence[str] | None = None,
     ) -> ClusterMember:
         """Make one more member known, and start it; a learner is started, but never healthy by /health."""
-        name = f"m{self._named_count}"
-        self._named_count += 1
-        client_port, peer_port = free_port(), free_port()
-        peer_url = f"http://127.0.0.1:{peer_port}"
+        member = self.new_member()
         printed = self.ctl_when_settled(
-            "member", "add", name, f"--peer-urls={peer_url}", *(["--learner"] if learner else []), ctl=ctl
+            "member", "add", member.name, f"--peer-urls={member.peer_url}", *(["--learner"] if learner else []), ctl=ctl
         )
         lines = dict(line.split("=", 1) for line in printed.splitlines() if line.startswith("ETCD_"))
-        member = ClusterMember(
-            self._folder,
-            name,
-            client_port=client_port,
-            peer_port=peer_port,
-            initial_cluster=lines["ETCD_INITIAL_CLUSTER"].strip('"'),
-            cluster_token=self._cluster_token,
-            binary=binary,
-            flags=("--initial-cluster-state=existing", *flags),
-        )
+        member.initial_cluster = lines["ETCD_INITIAL_CLUSTER"].strip('"')
+        member.binary, member.flags = binary, ("--initial-cluster-state=existing", *flags)
         self.members.append(member)
         if start:
             member.start(wait=not learner)
@@ -206,13 +255,59 @@ class RunningCluster:
                 if not any(text in str(error) for text in passing) or time.monotonic() > deadline:
                     raise
 
+    def mount_small_disk(self, name: str, size_bytes: int) -> None:
+        """Give this member, which may be added later, `disk` for its data."""
+        self.disk = self._mounts.enter_context(small_disk(self.folder / "disk", size_bytes))
+        self._data_dirs[name] = self.disk.path / "data"
+
+    def found(
+        self, ports: Sequence[tuple[int, int] | None], programs: Sequence[tuple[Path | None, Sequence[str]]]
+    ) -> None:
+        """Start the first members, each with its ports, binary and flags, and wait until all serve."""
+        for attempt in range(1, START_ATTEMPTS_MAX + 1):
+            self._named_count = 0
+            self.members = [self.new_member(each) for each in ports]
+            for member, program in zip(self.members, programs, strict=True):
+                member.initial_cluster = self.list_peers()
+                member.binary, member.flags = program
+                member.start(wait=False)
+            try:
+                for member in self.members:
+                    member.wait_until_healthy()
+                return
+            except RuntimeError:
+                if attempt == START_ATTEMPTS_MAX or any(ports):
+                    raise
+            for member in self.members:
+                member.kill()
+                shutil.rmtree(member.data_dir, ignore_errors=True)
+
+    def enable_authentication(self, password: str) -> None:
+        """Add the user root. An election may fail a request, whether or not it took effect."""
+
+        def send(kind, request) -> bool:
+            with self.client(self.members[0], timeout=10) as client, suppress(UserAlreadyExist, RoleAlreadyExist):
+                client.call(kind, request)
+            return True
+
+        def repeat(kind, request) -> None:
+            wait_until(lambda: send(kind, request), kind.path.decode(), ignoring=EtcdError)
+
+        repeat(method.USER_ADD, pb.AuthUserAddRequest(name=ROOT, password=password.encode()))
+        repeat(method.ROLE_ADD, pb.AuthRoleAddRequest(name=ROOT))
+        repeat(method.USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest(user=ROOT, role=ROOT))
+        self.password = password
+        repeat(method.AUTH_ENABLE, pb.AuthEnableRequest())
+
     def stop(self) -> None:
         """End all members: everybody is told first, for a leader hands over before it goes."""
         for member in self.members:
             if member.running is not None and member.running.process.poll() is None:
                 member.running.process.terminate()
-        for member in self.members:
-            member.stop()
+                member.running.resume()
+        with self._mounts, ExitStack() as stack:  # Each one is stopped, also if another one fails.
+            for member in self.members:
+                stack.callback(member.stop)
 
     def __enter__(self) -> RunningCluster:
         return self
@@ -229,48 +324,36 @@ def start_reference_cluster(
     ports: Sequence[tuple[int, int]] | None = None,
     binaries: Sequence[Path | None] = (),
     flags: Sequence[str] = (),
+    own_flags: Sequence[Sequence[str]] = (),
+    environment: Mapping[str, str] | None = None,
+    tls: bool | Tls = False,
+    password: str = "",
+    hung: str = "",
+    small_disk: tuple[str, int] | None = None,
 ) -> RunningCluster:
     """Start a new cluster and wait until every member serves.
 
-    `ports` (client, peer) fix the URLs, and by that all ids; `binaries` replace the real etcd member by member.
+    ports        (client, peer) fix the URLs, and by that all ids
+    binaries     replace the real etcd member by member; `own_flags` follow `flags` member by member
+    tls          https for clients and peers, with the certificates of `make_tls` or the given ones
+    password     turns authentication on, with the user root
+    hung         the name of a member that is paused once all serve; it may have been the leader
+    small_disk   the name of a member, and the size in bytes of the disk with its data: `cluster.disk`
     """
-    for attempt in range(1, START_ATTEMPTS_MAX + 1):
-        chosen = ports or [(free_port(), free_port()) for _ in range(size)]
-        initial = ",".join(f"m{at}=http://127.0.0.1:{peer}" for at, (_, peer) in enumerate(chosen))
-        members = [
-            ClusterMember(
-                tmp_path,
-                f"m{at}",
-                client_port=client,
-                peer_port=peer,
-                initial_cluster=initial,
-                cluster_token=cluster_token,
-                binary=binaries[at] if at < len(binaries) else None,
-                flags=flags,
-            )
-            for at, (client, peer) in enumerate(chosen)
-        ]
-        cluster = RunningCluster(tmp_path, members, cluster_token=cluster_token)
-        try:
-            for member in members:
-                member.start(wait=False)
-            _wait_until_founded(cluster)
-        except BaseException as error:
-            cluster.stop()
-            if not isinstance(error, RuntimeError) or attempt == START_ATTEMPTS_MAX or ports:
-                raise
-            for member in members:
-                shutil.rmtree(member.data_dir, ignore_errors=True)
-            continue
-        return cluster
-    raise AssertionError("unreachable: the last attempt returns or raises")
-
-
-def _wait_until_founded(cluster: RunningCluster) -> None:
-    """Wait until all founding members serve; raise RuntimeError with the end of a log when one does not."""
-    for member in cluster.members:
-        try:
-            member.wait_until_healthy()
-        except RuntimeError as error:
-            tail = "\n".join(member.log_path.read_text(errors="replace").splitlines()[-10:])
-            raise RuntimeError(f"{member.name}: {error}; its log ends:\n{tail}") from None
+    chosen = make_tls(tmp_path) if tls is True else tls or None
+    cluster = RunningCluster(tmp_path, token=cluster_token, tls=chosen, password=password, environment=environment)
+    programs = [
+        (binaries[at] if at < len(binaries) else None, [*flags, *(own_flags[at] if own_flags else ())])
+        for at in range(size)
+    ]
+    with ExitStack() as on_failure:
+        on_failure.enter_context(cluster)
+        if small_disk:
+            cluster.mount_small_disk(*small_disk)
+        cluster.found(ports or [None] * size, programs)
+        if password:
+            cluster.enable_authentication(password)
+        if hung:
+            {member.name: member for member in cluster.members}[hung].running.pause()
+        on_failure.pop_all()
+    return cluster

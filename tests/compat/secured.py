@@ -7,162 +7,107 @@ from __future__ import annotations
 
 import json
 import shutil
-import ssl
-import subprocess
 import threading
-import time
 import urllib.request
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from etcdkit.base.behavior import BEHAVE_AS_CHOICES
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import Method
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
-from tests.certificates import Authority
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
-from tests.reference import ForkedEtcd, clean_environment, free_port
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference_cluster import start_reference_cluster
 
-ROOT = b"root"
 # One attempt. What fails in this time is tried again, until PATIENCE_SECONDS are over.
 ATTEMPT_SECONDS = 10.0
 PAUSE_SECONDS = 0.1
 
 
-class Member:
-    def __init__(self, folder, name):
-        self.name = name
-        self.client_url = f"https://127.0.0.1:{free_port()}"
-        self.peer_url = f"https://127.0.0.1:{free_port()}"
-        self.data_dir = folder / f"{name}.etcd"
-        self.log_path = folder / f"{name}.log"
-        self.process = None
-        self.is_ours = False
-        self.id = 0
-
-    def stop(self, *, kill=False):
-        if self.process is not None and self.process.poll() is None:
-            (self.process.kill if kill else self.process.terminate)()
-            self.process.wait(PATIENCE_SECONDS)
-        self.process = None
-
-    def count(self, text):
-        """Return how often its log has this text."""
-        return self.log_path.read_text(errors="replace").count(text)
+def binary_of(program):
+    return ours_binary("etcd") if program in BEHAVE_AS_CHOICES else go_etcd(program) / "etcd"
 
 
 class SecuredCluster:
     """Use it in a `with` block. Each method returns when its effect can be seen."""
 
     def __init__(self, folder, flags=(), go_flags=()):
-        self.members = []
         self._folder = folder
+        self._flags = flags
         self._go_flags = go_flags
-        self._started = []
-        self._user = b""
-        authority = Authority(folder, "ca")
-        pair = authority.issue("member")
-        self._tls = ssl.create_default_context(cafile=authority.cert)
-        self._http_tls = ssl.create_default_context(cafile=authority.cert)  # the other one offers HTTP/2
-        self._flags = [
-            *pair.flags(),
-            *pair.flags("peer-"),
-            "--peer-client-cert-auth",
-            f"--peer-trusted-ca-file={authority.cert}",
-            "--bcrypt-cost=4",
-            "--strict-reconfig-check=false",
-            *flags,
-        ]
+        self._ids = {}  # by member
+        self._stack = ExitStack()
 
     def __enter__(self):
         return self
 
     def __exit__(self, *exc_info):
-        for member in self._started:
-            member.stop(kill=True)
+        self._stack.close()
 
     def found(self, programs):
-        self.members = [Member(self._folder, f"m{at}") for at in range(len(programs))]
-        for member, program in zip(self.members, programs, strict=True):
-            self.start(member, program, state="new")
+        self._cluster = start_reference_cluster(
+            self._folder,
+            len(programs),
+            binaries=[binary_of(program) for program in programs],
+            own_flags=[self._flags_of(program) for program in programs],
+            tls=True,
+            password="root",
+        )
+        self.members = self._cluster.members
         for member in self.members:
-            member.id = self.ask(member, lambda client: client.kv.get(b"k")).header.member_id
+            self._stack.callback(member.kill)
+        for member in self.members:
+            self._ids[member] = self.ask(member, lambda client: client.kv.get(b"k")).header.member_id
         self.wait_version(min(program.replace("auto", "3.5")[:3] for program in programs))
-        for name, request in (
-            ("UserAdd", pb.AuthUserAddRequest(name=ROOT, password=ROOT)),
-            ("RoleAdd", pb.AuthRoleAddRequest(name=ROOT)),
-            ("UserGrantRole", pb.AuthUserGrantRoleRequest(user=ROOT, role=ROOT)),
-            ("AuthEnable", pb.AuthEnableRequest()),
-        ):
-            self._user = ROOT if name == "AuthEnable" else b""
-            self.ask(self.members[0], call(f"Auth/{name}", request, pb.AuthEnableResponse), done="already exists")
         return self.members
 
     # -- processes
 
-    def start(self, member, program, *, state="existing"):
-        """Start a process, and do not wait. Go's etcd gets an export of our directory."""
-        is_ours = program in BEHAVE_AS_CHOICES
-        if member.is_ours and not is_ours:
-            old = member.data_dir.rename(member.data_dir.with_suffix(".old"))
-            export_data_dir(DataDir(old), member.data_dir)
-            shutil.rmtree(old)
-        member.is_ours = is_ours
+    def _flags_of(self, program):
         # 3.5 has only the names with the prefix, 3.7 only those without it.
         prefix = "--experimental-" if program.startswith("3.5.") else "--"
-        command = [
-            str(ours_binary("etcd") if is_ours else go_etcd(program) / "etcd"),
-            f"--name={member.name}",
-            f"--data-dir={member.data_dir}",
-            f"--listen-client-urls={member.client_url}",
-            f"--advertise-client-urls={member.client_url}",
-            f"--listen-peer-urls={member.peer_url}",
-            f"--initial-advertise-peer-urls={member.peer_url}",
-            f"--initial-cluster={','.join(f'{each.name}={each.peer_url}' for each in self.members)}",
-            f"--initial-cluster-state={state}",
+        return [
             f"{prefix}corrupt-check-time=1s",
             f"{prefix}downgrade-check-time=500ms",
             f"{prefix}initial-corrupt-check" if prefix != "--" else "--feature-gates=InitialCorruptCheck=true",
-            *([f"--behave-as={program}"] if is_ours else self._go_flags),
+            "--strict-reconfig-check=false",
+            *([f"--behave-as={program}"] if program in BEHAVE_AS_CHOICES else self._go_flags),
             *self._flags,
         ]
-        if is_ours:
-            member.process = ForkedEtcd(command, member.log_path)
-        else:
-            with member.log_path.open("ab") as log:
-                member.process = subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment())
-        self._started.append(member)
+
+    def _start(self, member, program):
+        """Start a process, and do not wait. Go's etcd gets an export of our directory."""
+        if member.is_ours and program not in BEHAVE_AS_CHOICES:
+            old = member.data_dir.rename(member.data_dir.with_suffix(".old"))
+            export_data_dir(DataDir(old), member.data_dir)
+            shutil.rmtree(old)
+        member.initial_cluster = self._cluster.list_peers()
+        flags = ["--initial-cluster-state=existing", *self._flags_of(program)]
+        member.restart(binary=binary_of(program), flags=flags, wait=False)
 
     def replace(self, member, program, *, kill=False):
-        member.stop(kill=kill)
-        self.start(member, program)
+        (member.kill if kill else member.stop)()
+        self._start(member, program)
         self.ask(member, lambda client: client.kv.get(b"k"))
 
     # -- requests
 
     def connect(self, members, timeout=ATTEMPT_SECONDS):
-        urls = [member.client_url for member in members]
-        return RpcClient(urls, ssl_context=self._tls, user=self._user, password=self._user, command_timeout=timeout)
+        return self._cluster.client(*members, timeout=timeout)
 
     def wait(self, what, condition):
         """Return the first true result of `condition`. Its errors count as false; a dead member fails the test."""
-        deadline, last = time.monotonic() + PATIENCE_SECONDS, None
-        while time.monotonic() < deadline:
+
+        def look():
             for member in self.members:
-                is_alive = member.process is None or member.process.poll() is None
-                assert is_alive, f"{member.name} has ended:\n{member.log_path.read_text()[-3000:]}"
-            try:
-                if last := condition():
-                    return last
-            except (EtcdError, OSError) as error:
-                last = error
-            time.sleep(PAUSE_SECONDS)
-        raise AssertionError(f"waited in vain for {what}: {last!r}")
+                member.check_alive()
+            return condition()
+
+        return wait_until(look, what, ignoring=(EtcdError, OSError), pause_seconds=PAUSE_SECONDS)
 
     def ask(self, member, request, *, done=None):
         """Repeat a request until it succeeds. `done`: the error that says that an earlier attempt had its effect."""
@@ -181,7 +126,7 @@ class SecuredCluster:
     def versions(self, member):
         def read():
             url = f"{member.client_url}/version"
-            with urllib.request.urlopen(url, context=self._http_tls, timeout=ATTEMPT_SECONDS) as page:
+            with urllib.request.urlopen(url, context=self._cluster.tls.context(), timeout=ATTEMPT_SECONDS) as page:
                 return json.load(page)
 
         return self.wait(f"the versions of {member.name}", read)
@@ -202,32 +147,33 @@ class SecuredCluster:
         def leads():
             leader_id = self.status(target).leader
             for member in self.members:
-                if member.id == leader_id != target.id:
+                if self._ids[member] == leader_id != self._ids[target]:
                     with self.connect([member]) as client:
-                        client.maintenance.move_leader(target.id)
-            return leader_id == target.id
+                        client.maintenance.move_leader(self._ids[target])
+            return leader_id == self._ids[target]
 
         self.wait(f"{target.name} as the leader", leads)
 
     def join(self, program, *, through):
         """Add a learner, and promote it through this member."""
-        member = Member(self._folder, f"new{len(self._started)}")
+        member = self._cluster.new_member()
+        self._stack.callback(member.kill)
         adding = call("Cluster/MemberAdd", pb.MemberAddRequest(peerURLs=[member.peer_url], isLearner=True))
         self.ask(through, adding, done="Peer URLs already exists")
         for other in self.members:  # whichever the newcomer asks must know it
             listed = self.ask(other, lambda client: client.cluster.member_list()).members
-        member.id = next(each.ID for each in listed if member.peer_url in each.peerURLs)
+        self._ids[member] = next(each.ID for each in listed if member.peer_url in each.peerURLs)
         self.members.append(member)
-        self.start(member, program)
+        self._start(member, program)
         self.versions(member)  # it serves
-        self.ask(through, lambda client: client.cluster.member_promote(member.id), done="a learner member")
+        self.ask(through, lambda client: client.cluster.member_promote(self._ids[member]), done="a learner member")
         self.ask(member, lambda client: client.kv.get(b"k"))
         return member
 
     def remove(self, member, *, through):
         self.members.remove(member)
-        self.ask(through, lambda client: client.cluster.member_remove(member.id), done="member not found")
-        member.process.wait(PATIENCE_SECONDS)
+        self.ask(through, lambda client: client.cluster.member_remove(self._ids[member]), done="member not found")
+        member.running.process.wait(PATIENCE_SECONDS)
 
     def wait_equal(self):
         """Wait until Hash, HashKV and the member list are the same on all members. No alarm may be raised."""

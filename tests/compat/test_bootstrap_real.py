@@ -14,6 +14,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -420,24 +421,9 @@ def test_two_of_ours_discover_each_other_and_are_a_cluster(cluster: Cluster, tmp
     else:
         ctl(service, "put", "/_etcd/registry/program/_config/size", "2")
         flags = ["--discovery-token=program", f"--discovery-endpoints={service.endpoint}"]
-    members: list[RunningEtcd] = []
-    with ExitStack() as stack:
-        for name in ("a", "b"):
-            client_url, peer_url = f"http://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-            command = [
-                str(ours_binary("etcd")),
-                f"--name={name}",
-                f"--data-dir={tmp_path / name}",
-                f"--listen-client-urls={client_url}",
-                f"--advertise-client-urls={client_url}",
-                f"--listen-peer-urls={peer_url}",
-                f"--initial-advertise-peer-urls={peer_url}",
-                *flags,
-            ]
-            log = stack.enter_context((tmp_path / f"{name}.log").open("wb"))
-            process = subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment())
-            running = RunningEtcd(process, client_url, peer_url, tmp_path / name)
-            members.append(stack.enter_context(running))
+    start = partial(start_reference_etcd, binary=ours_binary("etcd"), initial_cluster="", flags=flags, wait=False)
+    with start(tmp_path, name="a") as first, start(tmp_path, name="b") as second:
+        members = first, second
         for running in members:
             wait_until_healthy(running)
         ctl(members[0], "put", "a", "1")

@@ -17,7 +17,7 @@ from tests.certificates import Authority, Pair
 from tests.compat.auth_matrix import CHEAP, delete, get, put, set_up, txn
 from tests.compat.auth_operations import Player, Step
 from tests.compat.test_auth_matrix_real import ask_stream
-from tests.compat.test_tls_real import SecureEtcd
+from tests.compat.test_tls_real import start_secure
 from tests.patience import PATIENCE_SECONDS
 
 # Common names; passless can log in no other way, and nobody has no name at all.
@@ -52,7 +52,7 @@ class World:
         }
         own = self.authority.issue("server", common_name="root")  # its gateway calls with this one
         given = [flag.replace("AUTHORITY", str(self.authority.cert)) for flag in flags]
-        self.etcd = SecureEtcd(folder, whose, [*own.flags(), *CHEAP, *given])
+        self.etcd = start_secure(folder, whose, [*own.flags(), *CHEAP, *given])
         self.founder = self.player("founder")
 
     def context(self, pair: Pair) -> ssl.SSLContext:

@@ -21,7 +21,7 @@ from tests.compat.test_timeouts_real import PUT
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import free_port
-from tests.reference_cluster import ClusterMember, RunningCluster
+from tests.reference_cluster import ClusterMember, RunningCluster, start_reference_cluster
 
 CONNECTION_LOST: Final = (UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost")
 PIECE_BYTES: Final = 65536
@@ -92,30 +92,11 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 async def start_cluster(folder: Path, network: Network, binary: Path | None) -> RunningCluster:
     """Start three members that know each other by their ports in the network."""
     listen_ports = [free_port() for _ in range(3)]
-    ports = [await network.open(port) for port in listen_ports]
-    initial = ",".join(f"m{at}=http://127.0.0.1:{port}" for at, port in enumerate(ports))
-    members = [
-        ClusterMember(
-            folder,
-            f"m{at}",
-            client_port=free_port(),
-            peer_port=ports[at],
-            initial_cluster=initial,
-            cluster_token="token",
-            binary=binary,
-            flags=(f"--listen-peer-urls=http://127.0.0.1:{listen_ports[at]}", *ELECTION_FLAGS),
-        )
-        for at in range(3)
-    ]
-    cluster = RunningCluster(folder, members, cluster_token="token")
-    try:
-        for member in members:
-            member.start(wait=False)
-        await asyncio.to_thread(cluster.wait_until_healthy)
-    except BaseException:
-        cluster.stop()
-        raise
-    return cluster
+    ports = [(free_port(), await network.open(port)) for port in listen_ports]
+    own_flags = [[f"--listen-peer-urls=http://127.0.0.1:{port}", *ELECTION_FLAGS] for port in listen_ports]
+    return await asyncio.to_thread(
+        start_reference_cluster, folder, 3, ports=ports, binaries=[binary] * 3, own_flags=own_flags
+    )
 
 
 def measure(member: ClusterMember, name: str) -> float:

@@ -19,7 +19,6 @@ from tests.reference import (
     REPOSITORY,
     RunningEtcd,
     clean_environment,
-    free_port,
     reference_binary,
     start_reference_etcd,
     wait_until_healthy,
@@ -55,20 +54,7 @@ def run(script: str) -> str:
 
 
 def start_member(folder: Path, name: str, binary: Path, flags: list[str]) -> RunningEtcd:
-    client_url, peer_url = f"http://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    command = [
-        str(binary),
-        f"--name={name}",
-        f"--data-dir={folder / name}",
-        f"--listen-client-urls={client_url}",
-        f"--advertise-client-urls={client_url}",
-        f"--listen-peer-urls={peer_url}",
-        f"--initial-advertise-peer-urls={peer_url}",
-        *flags,
-    ]
-    with (folder / f"{name}.log").open("wb") as log:
-        process = subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment())
-    return RunningEtcd(process, client_url, peer_url, folder / name)
+    return start_reference_etcd(folder, name=name, binary=binary, initial_cluster="", flags=flags, wait=False)
 
 
 @pytest.mark.parametrize(

@@ -20,10 +20,10 @@ from etcdkit.base.log import silent_logger
 from etcdkit.client.tls import default_context
 from etcdkit.embed.discovery.v2 import V2Discovery
 from tests.certificates import Authority, Pair
-from tests.compat.test_tls_real import SecureEtcd
+from tests.compat.test_tls_real import start_secure
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port, reference_binary
+from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
 
 SERVICES = ("ours", "real")
 READY = "ready to serve client requests"
@@ -32,7 +32,7 @@ READY = "ready to serve client requests"
 class Service:
     """A member with TLS, a token of size 1 in both kinds of keys, and where its authority's certificate is."""
 
-    def __init__(self, etcd: SecureEtcd, authority: Authority, pair: Pair) -> None:
+    def __init__(self, etcd: RunningEtcd, authority: Authority, pair: Pair) -> None:
         self.etcd = etcd
         self.authority = authority
         self.pair = pair
@@ -68,7 +68,7 @@ def running_service(folder: Path) -> Iterator[Service]:
     """A real one with TLS, and nothing else to ask of its clients."""
     authority = Authority(folder, "ca")
     pair = authority.issue("server")
-    with SecureEtcd(folder, "real", [*pair.flags(), "--enable-v2"]) as etcd:
+    with start_secure(folder, "real", [*pair.flags(), "--enable-v2"]) as etcd:
         yield Service(etcd, authority, pair)
 
 
@@ -85,7 +85,7 @@ def v3_service(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPath
     authority = Authority(folder, "ca")
     pair = authority.issue("server", common_name="")
     flags = [*pair.flags(), "--client-cert-auth", f"--trusted-ca-file={authority.cert}"]
-    with SecureEtcd(folder, request.param, flags) as etcd:
+    with start_secure(folder, request.param, flags) as etcd:
         service = Service(etcd, authority, pair)
         service.ctl("user", "add", "root", "--new-user-password=secret")
         service.ctl("user", "grant-role", "root", "root")
@@ -192,44 +192,23 @@ def test_a_service_that_nobody_vouches_for_is_not_believed(v2_service: Service, 
 # ---- whole members
 
 
-def start_member(
-    folder: Path, extra: dict[str, str], *flags: str, binary: Path | None = None
-) -> tuple[subprocess.Popen[bytes], Path]:
-    peer, client = f"http://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    log = folder / "member.log"
-    command = [
-        str(binary or ours_binary("etcd")),
-        "--name=m",
-        f"--data-dir={folder}/m.etcd",
-        f"--listen-client-urls={client}",
-        f"--advertise-client-urls={client}",
-        f"--listen-peer-urls={peer}",
-        f"--initial-advertise-peer-urls={peer}",
-        *flags,
-    ]
-    with log.open("wb") as file:
-        return subprocess.Popen(command, stdout=file, stderr=file, env=clean_environment(extra)), log
+def start_member(folder: Path, extra: dict[str, str], *flags: str) -> RunningEtcd:
+    """It is not forked: the variables of the test, which may name a proxy, must not reach it."""
+    ours = ours_binary("etcd")
+    return start_reference_etcd(
+        folder, name="m", binary=ours, initial_cluster="", flags=flags, environment=extra, wait=False, is_forked=False
+    )
 
 
 def run_member_until(text: str, folder: Path, extra: dict[str, str], *flags: str) -> Path:
     """Run a member of ours until it says `text`, and return its log. One that is ready ends when it is asked to."""
-    process, log = start_member(folder, extra, *flags)
+    member = start_member(folder, extra, *flags)
     try:
-        wait_for(log, text, process)
+        member.wait_logged(text)
     finally:
-        process.terminate() if text == READY else process.kill()
-        process.wait(PATIENCE_SECONDS)
-    return log
-
-
-def wait_for(log: Path, text: str, process: subprocess.Popen[bytes]) -> None:
-    for _ in range(int(PATIENCE_SECONDS / 0.05)):
-        if text in log.read_text():
-            return
-        assert process.poll() is None, log.read_text()
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(0.05)
-    raise TimeoutError(log.read_text())
+        member.process.terminate() if text == READY else member.process.kill()
+        member.process.wait(PATIENCE_SECONDS)
+    return member.log_path
 
 
 def test_a_member_founds_its_cluster_through_v2_keys(v2_service: Service, tmp_path: Path) -> None:
@@ -298,8 +277,8 @@ def test_who_lacks_something_waits(v3_service: Service, tmp_path: Path, missing:
 
 
 def test_files_that_are_no_good_are_refused(tmp_path: Path) -> None:
-    process, log = start_member(
+    member = start_member(
         tmp_path, {}, "--discovery-endpoints=127.0.0.1:1", "--discovery-token=t", f"--discovery-cacert={tmp_path}/none"
     )
-    assert process.wait(PATIENCE_SECONDS) == 1
-    assert f"open {tmp_path}/none: no such file or directory" in log.read_text()
+    assert member.process.wait(PATIENCE_SECONDS) == 1
+    assert f"open {tmp_path}/none: no such file or directory" in member.log_path.read_text()

@@ -31,7 +31,7 @@ def leave_behind(cluster, follower, program, *, leader):
 
     def has_installed():
         cluster.let_lead(leader)
-        follower.stop(kill=True)
+        follower.kill()
         outrun_log(cluster, leader)
         cluster.replace(follower, program)
         return follower.count("applied snapshot") > before
@@ -60,7 +60,7 @@ def test_a_full_member(tmp_path, go):
             outrun_log(cluster, first)
             load.check()
             cluster.replace(first, "auto")
-            second.stop(kill=True)
+            second.kill()
             if name == "3.7":  # it does not need them
                 for path in second.data_dir.glob("member/snap/*.snap"):
                     path.unlink()

@@ -6,11 +6,10 @@ the same text, and so do we.
 
 from __future__ import annotations
 
-import os
-import signal
 import threading
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
@@ -74,20 +73,15 @@ def lose_the_majority(cluster: RunningCluster) -> dict[str, Any]:
     askers, at_once = Askers(), threading.Event()
     for name, call in (("put", PUT), ("get", GET), ("grant", GRANT), ("serializable", SERIALIZABLE)):
         askers.ask(f"at once: {name}", leader, call, at_once)
-    try:
+    with ExitStack() as hung:
         for member in cluster.members:
             if member is not leader:
-                assert member.running is not None
-                member.running.pause()
+                hung.enter_context(member.running.paused())
         at_once.set()
         wait_leaderless(leader)
         for name, call in (("put", PUT), ("grant", GRANT), ("serializable", SERIALIZABLE)):
             askers.ask(f"later: {name}", leader, call)
         return askers.wait()
-    finally:
-        for member in cluster.members:
-            if member is not leader and member.running is not None:
-                os.kill(member.running.pid, signal.SIGCONT)
 
 
 def as_3_5_33(seen: dict[str, Any]) -> dict[str, Any]:

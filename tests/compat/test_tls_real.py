@@ -8,7 +8,6 @@ from __future__ import annotations
 import socket
 import ssl
 import subprocess
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,56 +16,25 @@ import pytest
 from tests.certificates import Authority, Pair
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import clean_environment, free_port, reference_binary
+from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 
 HTTP_REQUEST = b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 SERVERS = ("ours", "real")
 
 
-class SecureEtcd:
-    """One etcd that serves clients by https; ready when it says so in its log."""
-
-    def __init__(self, folder: Path, whose: str, flags: list[str]) -> None:
-        binary = ours_binary("etcd") if whose == "ours" else reference_binary("etcd")
-        self.port, self.second_port, peer_port = free_port(), free_port(), free_port()
-        peer_url = f"http://127.0.0.1:{peer_port}"
-        client_url = f"https://127.0.0.1:{self.port}"
-        self.whose = whose
-        self.log_path = folder / f"{whose}.log"
-        command = [
-            str(binary),
-            f"--data-dir={folder / whose}.etcd",
-            f"--listen-client-urls={client_url}",
-            f"--advertise-client-urls={client_url}",
-            f"--listen-peer-urls={peer_url}",
-            f"--initial-advertise-peer-urls={peer_url}",
-            f"--initial-cluster=default={peer_url}",
-            *(flag.replace("FIRST", str(self.port)).replace("SECOND", str(self.second_port)) for flag in flags),
-        ]
-        with self.log_path.open("wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment())
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while b"serving client traffic" not in self.log_path.read_bytes():
-            assert self.process.poll() is None, self.log_path.read_text()
-            assert time.monotonic() < deadline, self.log_path.read_text()
-            _pause(self.process)
-
-    def stop(self) -> None:
-        self.process.terminate()
-        self.process.wait(PATIENCE_SECONDS)
-
-    def __enter__(self) -> SecureEtcd:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.stop()
-
-
-def _pause(process: subprocess.Popen[bytes]) -> None:
+def start_secure(folder: Path, whose: str, flags: list[str], port: int | None = None) -> RunningEtcd:
+    """Start an etcd that serves clients by https. It may refuse a look at /health, so its log says when it is ready."""
+    binary = ours_binary("etcd") if whose == "ours" else None
+    (folder / f"{whose}.log").unlink(missing_ok=True)
+    etcd = start_reference_etcd(
+        folder, name=whose, binary=binary, client_port=port, client_scheme="https", flags=flags, wait=False
+    )
     try:
-        process.wait(0.05)
-    except subprocess.TimeoutExpired:
-        return
+        etcd.wait_logged("serving client traffic")
+    except BaseException:
+        etcd.kill()
+        raise
+    return etcd
 
 
 def is_served(
@@ -120,7 +88,7 @@ def crl(folder: Path, authority: Authority) -> Path:
 @pytest.fixture(scope="module", params=SERVERS)
 def strict(
     request: pytest.FixtureRequest, folder: Path, authority: Authority, server_pair: Pair, crl: Path
-) -> Iterator[SecureEtcd]:
+) -> Iterator[RunningEtcd]:
     """A server that asks for certificates."""
     flags = [
         *server_pair.flags(),
@@ -128,7 +96,7 @@ def strict(
         f"--trusted-ca-file={authority.cert}",
         f"--client-crl-file={crl}",
     ]
-    with SecureEtcd(folder, request.param, flags) as etcd:
+    with start_secure(folder, request.param, flags) as etcd:
         yield etcd
 
 
@@ -151,17 +119,17 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=["1.2", "1.3"])
 def test_certificates_of_our_authority(
-    strict: SecureEtcd, authority: Authority, case: str, version: ssl.TLSVersion
+    strict: RunningEtcd, authority: Authority, case: str, version: ssl.TLSVersion
 ) -> None:
     made, is_let_in = CASES[case]
     pair = authority.issue("client-" + case.replace(" ", "-"), **made)  # type: ignore[arg-type]
 
-    is_spoken = strict.whose == "ours" or version == ssl.TLSVersion.TLSv1_2
+    is_spoken = strict.data_dir.stem == "ours" or version == ssl.TLSVersion.TLSv1_2
     served = is_served(strict.port, authority=authority.cert, pair=pair, version=version)
     assert served is (is_let_in and is_spoken)
 
 
-def test_strangers(strict: SecureEtcd, authority: Authority, other_authority: Authority) -> None:
+def test_strangers(strict: RunningEtcd, authority: Authority, other_authority: Authority) -> None:
     stranger = other_authority.issue("stranger")
 
     assert not is_served(strict.port, authority=authority.cert)
@@ -170,7 +138,7 @@ def test_strangers(strict: SecureEtcd, authority: Authority, other_authority: Au
 
 @pytest.mark.parametrize(("case", "is_let_in"), [("TLSv1", False), ("TLSv1_1", False), ("TLSv1_2", True)])
 @pytest.mark.filterwarnings("ignore:ssl.TLSVersion:DeprecationWarning")
-def test_versions(strict: SecureEtcd, authority: Authority, case: str, is_let_in: bool) -> None:
+def test_versions(strict: RunningEtcd, authority: Authority, case: str, is_let_in: bool) -> None:
     version = ssl.TLSVersion[case]
 
     pair = authority.issue("client-of-old")
@@ -189,7 +157,7 @@ def test_versions(strict: SecureEtcd, authority: Authority, case: str, is_let_in
         ("ECDHE-RSA-AES128-GCM-SHA256", False),
     ],
 )
-def test_cipher_suites(strict: SecureEtcd, authority: Authority, ciphers: str, is_let_in: bool) -> None:
+def test_cipher_suites(strict: RunningEtcd, authority: Authority, ciphers: str, is_let_in: bool) -> None:
     pair = authority.issue("client-of-ciphers")
     version = ssl.TLSVersion.TLSv1_2
 
@@ -198,7 +166,7 @@ def test_cipher_suites(strict: SecureEtcd, authority: Authority, ciphers: str, i
     assert served is is_let_in
 
 
-def test_revoked_while_it_runs(strict: SecureEtcd, authority: Authority, crl: Path) -> None:
+def test_revoked_while_it_runs(strict: RunningEtcd, authority: Authority, crl: Path) -> None:
     pair, other = authority.issue("client-revoked"), authority.issue("client-kept")
     assert is_served(strict.port, authority=authority.cert, pair=pair)
 
@@ -217,7 +185,7 @@ def test_revoked_while_it_runs(strict: SecureEtcd, authority: Authority, crl: Pa
 def test_certificate_changed_while_it_runs(tmp_path: Path, whose: str) -> None:
     first, second = Authority(tmp_path, "first"), Authority(tmp_path, "second")
     pair = first.issue("server")
-    with SecureEtcd(tmp_path, whose, pair.flags()) as etcd:
+    with start_secure(tmp_path, whose, pair.flags()) as etcd:
         assert is_served(etcd.port, authority=first.cert)
 
         second.issue("next").move_to(pair)
@@ -232,7 +200,7 @@ def test_an_authority_changed_while_it_runs(tmp_path: Path) -> None:
     server, old, new = first.issue("server"), first.issue("old"), second.issue("new")
     trusted = tmp_path / "trusted.crt"
     trusted.write_bytes(first.cert.read_bytes())
-    with SecureEtcd(tmp_path, "ours", [*server.flags(), f"--trusted-ca-file={trusted}"]) as etcd:
+    with start_secure(tmp_path, "ours", [*server.flags(), f"--trusted-ca-file={trusted}"]) as etcd:
         assert is_served(etcd.port, authority=first.cert, pair=old)
 
         trusted.write_bytes(second.cert.read_bytes())
@@ -252,7 +220,7 @@ def test_named_suites_and_host_name(tmp_path: Path, whose: str) -> None:
         "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
     ]
     # The real one's own gateway would have to be let in, too: its certificate bears no such name.
-    with SecureEtcd(tmp_path, whose, flags) as etcd:
+    with start_secure(tmp_path, whose, flags) as etcd:
         version = ssl.TLSVersion.TLSv1_2
         served = {
             ciphers: is_served(etcd.port, authority=authority.cert, pair=good, version=version, ciphers=ciphers)
@@ -268,15 +236,15 @@ def test_metrics_with_tls_look_at_addresses(tmp_path: Path, whose: str) -> None:
     authority = Authority(tmp_path, "ca")
     here, elsewhere = authority.issue("here"), authority.issue("elsewhere", hosts=("10.9.8.7",))
     named, nowhere = authority.issue("named", hosts=("localhost",)), authority.issue("nowhere", hosts=("no.invalid",))
+    second_port = free_port()
     flags = [
         *authority.issue("server").flags(),
         f"--trusted-ca-file={authority.cert}",
-        "--listen-metrics-urls=https://127.0.0.1:SECOND",
+        f"--listen-metrics-urls=https://127.0.0.1:{second_port}",
     ]
-    with SecureEtcd(tmp_path, whose, flags) as etcd:
+    with start_secure(tmp_path, whose, flags) as etcd:
         served = [
-            is_served(etcd.second_port, authority=authority.cert, pair=pair)
-            for pair in (here, elsewhere, named, nowhere)
+            is_served(second_port, authority=authority.cert, pair=pair) for pair in (here, elsewhere, named, nowhere)
         ]
 
         assert served == [True, False, True, False]
@@ -288,21 +256,22 @@ def test_ports_without_http_check_revocation(tmp_path: Path) -> None:
     authority = Authority(tmp_path, "ca")
     good, revoked = authority.issue("good"), authority.issue("revoked")
     crl = authority.revoke(tmp_path / "crl.der", [revoked], der=True)
+    second_port = free_port()
     flags = [
         *authority.issue("server").flags(),
         f"--trusted-ca-file={authority.cert}",
         f"--client-crl-file={crl}",
-        "--listen-client-http-urls=https://127.0.0.1:SECOND",
+        f"--listen-client-http-urls=https://127.0.0.1:{second_port}",
     ]
-    with SecureEtcd(tmp_path, "ours", flags) as etcd:
+    with start_secure(tmp_path, "ours", flags) as etcd:
         assert run_ctl("real", etcd, authority, good, "put", "a", "b").stdout == "OK\n"
         assert run_ctl("real", etcd, authority, revoked, "put", "a", "b").returncode != 0
-        assert is_served(etcd.second_port, authority=authority.cert, pair=good)
-        assert not is_served(etcd.second_port, authority=authority.cert, pair=revoked)
+        assert is_served(second_port, authority=authority.cert, pair=good)
+        assert not is_served(second_port, authority=authority.cert, pair=revoked)
 
 
 def run_ctl(
-    whose: str, etcd: SecureEtcd, authority: Authority, pair: Pair | None, *arguments: str
+    whose: str, etcd: RunningEtcd, authority: Authority, pair: Pair | None, *arguments: str
 ) -> subprocess.CompletedProcess[str]:
     binary = ours_binary("etcdctl") if whose == "ours" else reference_binary("etcdctl")
     shown = [f"--cert={pair.cert}", f"--key={pair.key}"] if pair is not None else []
@@ -317,7 +286,7 @@ def run_ctl(
 
 
 @pytest.mark.parametrize("whose", SERVERS)
-def test_both_etcdctls(strict: SecureEtcd, authority: Authority, whose: str) -> None:
+def test_both_etcdctls(strict: RunningEtcd, authority: Authority, whose: str) -> None:
     pair = authority.issue("client-ctl")
 
     assert run_ctl(whose, strict, authority, pair, "put", "k", "v").stdout == "OK\n"
@@ -328,9 +297,10 @@ def test_both_etcdctls(strict: SecureEtcd, authority: Authority, whose: str) -> 
 
 @pytest.mark.parametrize("whose", SERVERS)
 def test_http_and_https_at_once(tmp_path: Path, authority: Authority, server_pair: Pair, whose: str) -> None:
-    both = "https://127.0.0.1:FIRST,http://127.0.0.1:SECOND"
+    port, second_port = free_port(), free_port()
+    both = f"https://127.0.0.1:{port},http://127.0.0.1:{second_port}"
     flags = [*server_pair.flags(), f"--listen-client-urls={both}", f"--advertise-client-urls={both}"]
-    with SecureEtcd(tmp_path, whose, flags) as etcd:
+    with start_secure(tmp_path, whose, flags, port) as etcd:
         binary = str(reference_binary("etcdctl"))
         environment = clean_environment({"ETCDCTL_API": "3"})
 
@@ -340,16 +310,16 @@ def test_http_and_https_at_once(tmp_path: Path, authority: Authority, server_pai
                 command, capture_output=True, text=True, env=environment, timeout=PATIENCE_SECONDS
             ).stdout
 
-        assert ctl(f"http://127.0.0.1:{etcd.second_port}", "put", "k", "v") == "OK\n"
+        assert ctl(f"http://127.0.0.1:{second_port}", "put", "k", "v") == "OK\n"
         assert ctl(f"https://127.0.0.1:{etcd.port}", "get", "k", "--print-value-only") == "v\n"
         assert ctl(f"http://127.0.0.1:{etcd.port}", "--command-timeout=2s", "get", "k") == ""
-        assert not is_served(etcd.second_port, authority=authority.cert)
+        assert not is_served(second_port, authority=authority.cert)
 
 
 @pytest.mark.parametrize("whose", SERVERS)
 def test_certificates_made_by_itself(tmp_path: Path, whose: str) -> None:
     flags = ["--auto-tls", "--self-signed-cert-validity=2"]
-    with SecureEtcd(tmp_path, whose, flags) as etcd:
+    with start_secure(tmp_path, whose, flags) as etcd:
         folder = tmp_path / f"{whose}.etcd" / "fixtures" / "client"
         assert sorted(path.name for path in folder.iterdir()) == ["cert.pem", "key.pem"]
         assert folder.joinpath("key.pem").stat().st_mode & 0o777 == 0o600

@@ -9,11 +9,12 @@ from typing import Any
 
 import pytest
 
-from tests.certificates import Authority
-from tests.compat.test_tls_cluster_real import Cluster
+from tests.compat.test_tls_cluster_real import wait_printed
 from tests.e2e.test_dashboard import lent
+from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import clean_environment
+from tests.reference_cluster import start_reference_cluster
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -29,17 +30,10 @@ def ask(address: str, secret: str, *options: str) -> Any:
 
 
 def test_all_members_are_reached(tmp_path: Path) -> None:
-    authority = Authority(tmp_path, "ca")
-    pair = authority.issue("member")
-    flags = [
-        *pair.flags(),
-        *pair.flags("peer-"),
-        "--peer-client-cert-auth",
-        f"--peer-trusted-ca-file={authority.cert}",
-    ]
-    with Cluster(tmp_path, ("ours", "ours", "real"), flags, authority.cert) as cluster:
+    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 2, tls=True) as cluster:
         for member in cluster.members:
-            cluster.wait_for(member, "OK\n", "put", "a", "b")
+            wait_printed(cluster, member, "OK\n", "put", "a", "b")
+        authority = cluster.tls.authority
         ours = cluster.members[0]
         trust = f"--cacert={authority.cert}"
         found = [

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import os
-import signal
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +12,7 @@ from tests.e2e.followers import Follower
 from tests.e2e.python_followers import FollowerThread
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference_cluster import ClusterMember, start_reference_cluster
+from tests.reference_cluster import start_reference_cluster
 
 PINGS: Final = ("--keepalive-time=200ms", "--keepalive-timeout=500ms")
 
@@ -46,7 +43,7 @@ def test_watches_and_keep_alives_go_on_at_another_member(tmp_path: Path) -> None
             watch.wait_lines(3)
         renewing.wait_lines(1)
 
-        with paused(leader):
+        with leader.running.paused():
             wait_new_leader(other, other.maintenance.status().leader)
             other.kv.put(b"k", b"meanwhile")
             for watch in watches:
@@ -74,17 +71,6 @@ def count_failures(client: Client, calls: int) -> int:
         except EtcdError:
             failures += 1
     return failures
-
-
-@contextmanager
-def paused(member: ClusterMember) -> Iterator[None]:
-    """Hold the process still: its connections stay open, and nothing is answered."""
-    assert member.running is not None
-    member.running.pause()
-    try:
-        yield
-    finally:
-        os.kill(member.running.pid, signal.SIGCONT)
 
 
 def wait_new_leader(client: RpcClient, old: int) -> None:

@@ -32,12 +32,6 @@ OWN_FILES = ["0000000000000000-0000000000000000.wal", "data.mdb"]
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 
 
-@pytest.fixture
-def disk(tmp_path):
-    with small_disk(tmp_path / "disk", DISK_BYTES) as mounted:
-        yield mounted
-
-
 def wait_tidy(disk):
     """Wait until the replaced store has given its space back: its folder is removed last."""
     wait_until(lambda: len(list(disk.path.glob("data/member/store/0*"))) == 1)
@@ -85,18 +79,20 @@ def under_writes(endpoint):
 
 
 @contextmanager
-def filled_member(tmp_path, disk, *flags):
+def filled_member(tmp_path, *flags, on_disk="m0"):
+    """Yield a cluster of one, a client and the small disk, which belongs to the member named `on_disk`."""
+    ours, disk = ours_binary("etcd"), (on_disk, DISK_BYTES)
     with (
-        start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), flags=flags) as member,
-        Client(member.endpoint, timeout=PATIENCE_SECONDS) as client,
+        start_reference_cluster(tmp_path, 1, binaries=[ours], flags=flags, small_disk=disk) as cluster,
+        Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as client,
     ):
-        fill(client, member)
-        with under_writes(member.endpoint):
-            yield member, client
+        fill(client, cluster.members[0])
+        with under_writes(cluster.endpoints):
+            yield cluster, client, cluster.disk
 
 
-def test_a_backup_needs_no_room(tmp_path, disk):
-    with filled_member(tmp_path, disk) as (_, client):
+def test_a_backup_needs_no_room(tmp_path):
+    with filled_member(tmp_path) as (_, client, disk):
         for share in SHARES:
             disk.leave_free(share * STORE_BYTES)
             client.maintenance.save_snapshot(tmp_path / "backup.db")
@@ -105,8 +101,9 @@ def test_a_backup_needs_no_room(tmp_path, disk):
             assert disk.large_files() == OWN_FILES
 
 
-def test_a_defragmentation_runs_only_with_the_room_that_the_metrics_name(tmp_path, disk):
-    with filled_member(tmp_path, disk) as (member, client):
+def test_a_defragmentation_runs_only_with_the_room_that_the_metrics_name(tmp_path):
+    with filled_member(tmp_path) as (cluster, client, disk):
+        member = cluster.members[0]
         for share in (*SHARES, 1.05):
             disk.leave_free(share * STORE_BYTES)
             has_room = metric(member, "etcdkit_disk_free_bytes") >= metric(member, "etcdkit_defrag_needed_bytes")
@@ -120,18 +117,11 @@ def test_a_defragmentation_runs_only_with_the_room_that_the_metrics_name(tmp_pat
 
 
 @contextmanager
-def leader_and_learner(tmp_path, disk, *, on_disk):
-    """Yield the leader, the learner, which is stopped, and a client. The member named `on_disk` has the small disk."""
-    (disk.path / "data").mkdir(mode=0o700)
-    (tmp_path / f"{on_disk}.etcd").symlink_to(disk.path / "data")
-    ours = ours_binary("etcd")
-    with start_reference_cluster(tmp_path, 1, binaries=[ours], flags=SHORT_LOG) as cluster:
-        learner = cluster.add_member(learner=True, start=False, binary=ours)
-        leader = cluster.members[0]
-        with Client(leader.endpoint, timeout=PATIENCE_SECONDS) as client:
-            fill(client, leader)
-            with under_writes(leader.endpoint):
-                yield leader, learner, client
+def leader_and_learner(tmp_path, *, on_disk):
+    """Yield the leader, the learner, which is stopped, a client and the disk."""
+    with filled_member(tmp_path, *SHORT_LOG, on_disk=on_disk) as (cluster, client, disk):
+        learner = cluster.add_member(learner=True, start=False, binary=ours_binary("etcd"))
+        yield cluster.members[0], learner, client, disk
 
 
 def leave_behind(learner, client):
@@ -140,44 +130,40 @@ def leave_behind(learner, client):
     return max(client.put("counter", str(number)) for number in range(220))
 
 
-def count_lines(member, text):
-    return member.log_path.read_text().count(text) if member.log_path.exists() else 0
-
-
 def wait_caught_up(learner, revision, *, snapshots):
-    wait_until(lambda: count_lines(learner, '"applied snapshot"') >= snapshots)
+    wait_until(lambda: learner.count('"applied snapshot"') >= snapshots)
 
     # OSError: its port is not open yet.
     wait_until(lambda: metric(learner, "etcd_debugging_mvcc_current_revision") >= revision, ignoring=OSError)
 
 
-def test_a_snapshot_for_a_follower_needs_no_room(tmp_path, disk):
-    with leader_and_learner(tmp_path, disk, on_disk="m0") as (leader, learner, client):
+def test_a_snapshot_for_a_follower_needs_no_room(tmp_path):
+    with leader_and_learner(tmp_path, on_disk="m0") as (leader, learner, client, disk):
         for share in SHARES:
             revision = leave_behind(learner, client)
-            applied = count_lines(learner, '"applied snapshot"')
+            applied = learner.count('"applied snapshot"')
             disk.leave_free(share * STORE_BYTES)
             learner.start(wait=False)
             wait_caught_up(learner, revision, snapshots=applied + 1)
             assert disk.large_files() == OWN_FILES
-        assert count_lines(leader, NO_SPACE) == 0
+        assert leader.count(NO_SPACE) == 0
 
 
-def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_path, disk):
-    with leader_and_learner(tmp_path, disk, on_disk="m1") as (_, learner, client):
+def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_path):
+    with leader_and_learner(tmp_path, on_disk="m1") as (_, learner, client, disk):
         revision = leave_behind(learner, client)
         learner.start(wait=False)
         wait_caught_up(learner, revision, snapshots=1)
         wait_tidy(disk)
         for shares in (SHARES, ()):
             revision = leave_behind(learner, client)
-            applied = count_lines(learner, '"applied snapshot"')
+            applied = learner.count('"applied snapshot"')
             disk.leave_free((shares[0] if shares else 2.5) * STORE_BYTES)
             learner.start(wait=False)
             for share in shares:
                 disk.leave_free(share * STORE_BYTES)
-                refusals = count_lines(learner, NO_SPACE)
-                wait_until(lambda refusals=refusals: count_lines(learner, NO_SPACE) > refusals)
+                refusals = learner.count(NO_SPACE)
+                wait_until(lambda refusals=refusals: learner.count(NO_SPACE) > refusals)
                 assert disk.large_files() == OWN_FILES
             if shares:
                 disk.leave_free(2.5 * STORE_BYTES)
@@ -185,10 +171,12 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
             wait_tidy(disk)
 
 
-def test_a_start_on_a_full_disk_names_the_disk(tmp_path, disk):
-    disk.leave_free(MIB)
-    with start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), wait=False) as member:
-        assert member.process.wait(PATIENCE_SECONDS) == 1
-    words = json.loads((tmp_path / "default.log").read_text().splitlines()[-1])
+def test_a_start_on_a_full_disk_names_the_disk(tmp_path):
+    with small_disk(tmp_path / "disk", DISK_BYTES) as disk:
+        disk.leave_free(MIB)
+        member = start_reference_etcd(tmp_path, data_dir=disk.path / "data", binary=ours_binary("etcd"), wait=False)
+        with member:
+            assert member.process.wait(PATIENCE_SECONDS) == 1
+        assert disk.large_files() == []
+    words = json.loads(member.log_path.read_text().splitlines()[-1])
     assert words["msg"] == "cannot use the data directory" and NO_SPACE in words["error"].lower()
-    assert disk.large_files() == []

@@ -9,10 +9,8 @@ WARNING = "v3 authentication does not protect the v2 API"
 
 
 def test_v2_writes_need_the_flag_or_earlier_keys(tmp_path):
-    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=["--bcrypt-cost=4"]) as cluster:
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], password="p") as cluster:
         member = cluster.members[0]
-        for command in ("user add root:p", "user grant-role root root", "auth enable"):
-            cluster.ctl(*command.split())
 
         for request in [
             ("PUT", "/v2/keys/a?value=1"),

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -18,7 +16,8 @@ from tests.e2e.clusters.links import Links
 from tests.e2e.slow_disk import slow_disk
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, free_port, start_reference_etcd
+from tests.reference import free_port
+from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 TOKEN: Final = "etcd-cluster"
 
@@ -26,71 +25,31 @@ TOKEN: Final = "etcd-cluster"
 class Board:
     """Members are numbered from 0."""
 
-    def __init__(self, folder: Path, size: int, flags: tuple[str, ...]) -> None:
-        self._folder = folder
-        self._flags = flags
-        self.size = size
-        self.client_ports = [free_port() for _ in range(size)]
-        self._listen_ports = [free_port() for _ in range(size)]
-        self._proxy_ports = [free_port() for _ in range(size)]
-        self.links = Links(self._listen_ports, self._proxy_ports)
-        urls = [f"http://127.0.0.1:{port}" for port in self._proxy_ports]
-        self._initial_cluster = ",".join(f"m{number}={url}" for number, url in enumerate(urls))
-        self.ids = [compute_member_id((url,), TOKEN) for url in urls]
-        self.links.member_ids = {member_id: number for number, member_id in enumerate(self.ids)}
-        self._running: dict[int, RunningEtcd] = {}
-        self._paused: set[int] = set()
-
-    @property
-    def endpoints(self) -> list[str]:
-        return [f"127.0.0.1:{port}" for port in self.client_ports]
+    def __init__(self, cluster: RunningCluster, links: Links, ids: list[int]) -> None:
+        self._members = cluster.members
+        self.links = links
+        self.ids = ids
+        self.size = len(ids)
+        self.endpoints = [member.endpoint for member in cluster.members]
 
     # -- what can be done to it
 
     def start(self, number: int) -> None:
         """Start a member, on the data that it left behind."""
-        self._running[number] = start_reference_etcd(
-            self._folder,
-            name=f"m{number}",
-            client_port=self.client_ports[number],
-            peer_port=self._proxy_ports[number],
-            initial_cluster=self._initial_cluster,
-            cluster_token=TOKEN,
-            binary=ours_binary("etcd"),
-            flags=(f"--listen-peer-urls=http://127.0.0.1:{self._listen_ports[number]}", *self._flags),
-            environment=slow_disk(self._folder),
-            wait=False,
-        )
+        self._members[number].start(wait=False)
 
     def kill(self, number: int) -> None:
-        """End it as a crash does."""
-        self._running[number].kill()
+        self._members[number].kill()
 
     def pause(self, number: int) -> None:
-        self._running[number].pause()
-        self._paused.add(number)
+        self._members[number].running.pause()
 
     def resume(self, number: int) -> None:
-        os.kill(self._running[number].pid, signal.SIGCONT)
-        self._paused.discard(number)
-
-    def stop(self) -> None:
-        for number in sorted(self._paused):
-            self.resume(number)
-        for running in self._running.values():
-            if running.process.poll() is None:
-                running.process.terminate()
-        for running in self._running.values():
-            running.stop()
+        self._members[number].running.resume()
 
     def check_alive(self) -> None:
-        """No member may have ended by itself: only a test ends one."""
-        for number, running in self._running.items():
-            code = running.process.poll()
-            assert code is None, f"m{number} ended with {code}: {self._tail(number)}"
-
-    def _tail(self, number: int) -> str:
-        return "\n".join((self._folder / f"m{number}.log").read_text(errors="replace").splitlines()[-20:])
+        for member in self._members:
+            member.check_alive()
 
     # -- what it looks like
 
@@ -157,13 +116,25 @@ async def _reads(client: AsyncRpcClient) -> bool:
 @asynccontextmanager
 async def running_board(folder: Path, size: int, *flags: str) -> AsyncIterator[Board]:
     """A new cluster of ours in which every member serves."""
-    board = Board(folder, size, flags)
-    await board.links.start()
+    listen_ports, proxy_ports = ([free_port() for _ in range(size)] for _ in range(2))
+    links = Links(listen_ports, proxy_ports)
+    ids = [compute_member_id((f"http://127.0.0.1:{port}",), TOKEN) for port in proxy_ports]
+    links.member_ids = {member_id: number for number, member_id in enumerate(ids)}
+    await links.start()
     try:
-        for number in range(size):
-            board.start(number)
-        await board.wait_serving()
-        yield board
+        # In a thread: the links are part of this loop.
+        with await asyncio.to_thread(
+            start_reference_cluster,
+            folder,
+            size,
+            cluster_token=TOKEN,
+            ports=[(free_port(), port) for port in proxy_ports],
+            binaries=[ours_binary("etcd")] * size,
+            own_flags=[[f"--listen-peer-urls=http://127.0.0.1:{port}", *flags] for port in listen_ports],
+            environment=slow_disk(folder),
+        ) as cluster:
+            board = Board(cluster, links, ids)
+            await board.wait_serving()
+            yield board
     finally:
-        board.stop()
-        await board.links.close()
+        await links.close()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-import subprocess
 import time
 import urllib.error
 import urllib.request
@@ -15,7 +14,7 @@ import pytest
 
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
-from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd, wait_until_healthy
+from tests.reference import RunningEtcd, free_port, start_reference_etcd
 from tests.unit.api.ops.pprof_reader import read_profile
 
 SECONDS_MAX = PATIENCE_SECONDS
@@ -128,21 +127,9 @@ def test_without_the_flag(tmp_path: Path, flag: str, status: int) -> None:
 
 
 def test_the_heap_when_tracemalloc_is_on(tmp_path: Path) -> None:
-    client, peer = f"http://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    command = [
-        str(ours_binary("etcd")),
-        "--enable-pprof",
-        f"--data-dir={tmp_path}/d",
-        f"--listen-client-urls={client}",
-        f"--advertise-client-urls={client}",
-        f"--listen-peer-urls={peer}",
-        f"--initial-advertise-peer-urls={peer}",
-        f"--initial-cluster=default={peer}",
-    ]
-    with (tmp_path / "log").open("wb") as log:
-        process = subprocess.Popen(command, stdout=log, stderr=log, env=clean_environment({"PYTHONTRACEMALLOC": "3"}))
-    with RunningEtcd(process, client, peer, tmp_path / "d") as running:
-        wait_until_healthy(running)
+    ours, variables = ours_binary("etcd"), {"PYTHONTRACEMALLOC": "3"}
+    with start_reference_etcd(tmp_path, binary=ours, flags=["--enable-pprof"], environment=variables) as running:
+        client = running.client_url
         assert get(f"{client}/debug/pprof/heap?debug=1")[2].startswith(b"heap profile: ")
         _, samples = read_profile(get(f"{client}/debug/pprof/heap")[2])
     assert sum(each.values["inuse_space"] for each in samples) > 100_000
