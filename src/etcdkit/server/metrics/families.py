@@ -1,8 +1,8 @@
 """Table of all etcd_* metric families of an etcd member: name, kind, help, how to read the value, labels.
 
 Names, kinds and labels are exactly etcd's, because dashboards and alerts use them, even if they break Prometheus' rules
-(gauges and histograms called `_total`). The names of our own families say so. NOT_HERE lists families that are missing on purpose, and those that are shown
-without useful values.
+(gauges and histograms called `_total`). The names of our own families say so.
+`tools/generate_metrics_doc.py` lists the families that are missing on purpose, or shown without useful values.
 """
 
 # ruff: noqa: E501
@@ -182,26 +182,5 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("process_resident_memory_bytes", "gauge", "Memory in use.", lambda s: None),
     Family("process_start_time_seconds", "gauge", "When the process began, in Unix seconds.", lambda s: None),
     Family("process_virtual_memory_bytes", "gauge", "Address space in use; the store's mapping is most of it.", lambda s: None),
-)
-
-
-class NotHere(NamedTuple):
-    name: str
-    is_shown: bool
-    why: str
-
-
-NOT_HERE: Final[tuple[NotHere, ...]] = (
-    NotHere("etcd_server_go_version, go_*", False, "there is no Go here; `python_info` and `python_gc_*` stand in"),
-    NotHere("promhttp_metric_handler_*", False, "of Go's HTTP handler"),
-    NotHere("etcd_http_*, etcd_proxy_*", False, "requests of the v2 API are not counted; the v2 proxy has its own `etcd_proxy_*`"),
-    NotHere("etcd_debugging_disk_backend_commit_{rebalance,spill,write}_duration_seconds", True, "parts of a commit of bbolt; LMDB has none of them: `etcd_disk_backend_commit_duration_seconds` is the whole"),
-    NotHere("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", True, "index and database are compacted in the same slices: `..._db_compaction_pause_duration_milliseconds` is how long one takes"),
-    NotHere("etcd_debugging_mvcc_pending_events_total", True, "events are not queued per watcher: who is slow reads them again; `etcd_debugging_mvcc_slow_watcher_total` counts these"),
-    NotHere("etcd_debugging_server_watch_send_loop_{control_stream,progress}_duration_seconds", True, "a watch stream has no loop of its own: these responses are written at once, together with events"),
-    NotHere("etcd_grpc_proxy_*", True, "of the gRPC proxy; a member has none"),
-    NotHere("etcd_mvcc_db_open_read_transactions", True, "no client keeps a read transaction of the store open"),
-    NotHere("etcd_network_server_stream_failures_total", False, "here a stream fails only with its client, which etcd does not count either"),
-    NotHere("etcd_snap_db_fsync_duration_seconds", True, "a received database is synced while it is received: `etcd_snap_db_save_total_duration_seconds` is the whole"),
 )
 # fmt: on
