@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.base.errors import EtcdError, RoleAlreadyExist, RootRoleNotExist
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.base.errors import RoleAlreadyExist, RootRoleNotExist
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
@@ -15,11 +15,7 @@ ROOT = "root"
 def run_enable(session: Session) -> None:
     """Enable authentication; first grant the role root to the user root if it does not have it."""
     _check_no_arguments(session, "enable")
-    client = session.client()
-    try:
-        _enable(client)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    _enable(session.client())
     print("Authentication Enabled")
 
 
@@ -39,23 +35,14 @@ def _enable(client: RpcClient) -> None:
 
 def run_disable(session: Session) -> None:
     _check_no_arguments(session, "disable")
-    client = session.client()
-    try:
-        client.call(method.AUTH_DISABLE, rpc.AuthDisableRequest())
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    session.client().call(method.AUTH_DISABLE, rpc.AuthDisableRequest())
     print("Authentication Disabled")
 
 
 def run_status(session: Session) -> None:
     _check_no_arguments(session, "status")
-    client = session.client()
-    try:
-        answer = client.call(method.AUTH_STATUS, rpc.AuthStatusRequest())
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    answer = session.client().call(method.AUTH_STATUS, rpc.AuthStatusRequest())
     session.printer().auth_status(answer)
-    session.printer().flush()
 
 
 def _check_no_arguments(session: Session, name: str) -> None:

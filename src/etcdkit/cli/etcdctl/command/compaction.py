@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import GoError, parse_int
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.session import Session
@@ -16,10 +15,6 @@ def run(session: Session) -> None:
     except GoError as error:
         raise Exit(ERROR, str(error)) from None
     physical = session.flags.boolean("physical")
-    client = session.client()
-    try:
-        # A physical compaction may take long, so the default timeout does not apply.
-        client.kv.compact(revision, physical=physical, timeout=None if physical else session.command_seconds)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    # A physical compaction may take long, so the default timeout does not apply.
+    session.client().kv.compact(revision, physical=physical, timeout=None if physical else session.command_seconds)
     print(f"compacted revision {revision}")

@@ -7,9 +7,8 @@ import sys
 import time
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import quote_text
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.command.get import check_range_flags
 from etcdkit.cli.etcdctl.session import Session
@@ -20,13 +19,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 def run(session: Session) -> None:
     request = parse_delete(session.flags, session.behavior)
-    client = session.client()
-    try:
-        response = client.call(KV_DELETE_RANGE, request)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    response = session.client().call(KV_DELETE_RANGE, request)
     session.printer().delete(response)
-    session.printer().flush()
 
 
 def parse_delete(flags: ParsedFlags, behavior: Behavior = V3_5) -> rpc.DeleteRangeRequest:

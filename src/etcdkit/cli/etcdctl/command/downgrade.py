@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from etcdkit.base.errors import EtcdError
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -32,10 +31,5 @@ def _target(session: Session) -> str:
 
 
 def _ask(session: Session, request: rpc.DowngradeRequest, verb: str) -> None:
-    client = session.client()
-    try:
-        response = client.maintenance.downgrade(request)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    response = session.client().maintenance.downgrade(request)
     session.printer().downgrade(verb, response)
-    session.printer().flush()

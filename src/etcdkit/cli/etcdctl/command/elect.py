@@ -31,10 +31,7 @@ def run(session: Session) -> None:
         raise Exit(BAD_ARGS, "no proposal argument but -l not set")
     if len(names) == 2 and listens:
         raise Exit(BAD_ARGS, "proposal given but -l is set")
-    try:
-        asyncio.run(_listen(session, names[0]) if listens else _campaign(session, names[0], names[1]))
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    asyncio.run(_listen(session, names[0]) if listens else _campaign(session, names[0], names[1]))
 
 
 async def _campaign(session: Session, name: bytes, proposal: bytes) -> None:

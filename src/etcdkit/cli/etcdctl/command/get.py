@@ -7,7 +7,7 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
-from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.client import RpcClient
@@ -35,10 +35,7 @@ def run(session: Session) -> None:
     request = parse_get(session.flags)
     client = session.client()
     printer = session.printer()
-    try:
-        response = _read_stream(client, request) if session.flags.boolean("stream") else client.call(KV_RANGE, request)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    response = _read_stream(client, request) if session.flags.boolean("stream") else client.call(KV_RANGE, request)
     # After the request was built, as in etcdctl: errors in the request are reported first.
     if session.flags.boolean("count-only") and session.format != "fields":
         raise Exit(BAD_ARGS, "--count-only is only for `--write-out=fields`")
@@ -47,7 +44,6 @@ def run(session: Session) -> None:
             raise Exit(BAD_ARGS, "print-value-only is only for `--write-out=simple`")
         printer.value_only = True
     printer.get(response)
-    printer.flush()
 
 
 def parse_get(flags: ParsedFlags) -> rpc.RangeRequest:

@@ -21,7 +21,6 @@ def run_grant(session: Session) -> None:
     except EtcdError as error:
         raise Exit(ERROR, f"failed to grant lease ({error})") from None
     session.printer().lease_grant(response)
-    session.printer().flush()
 
 
 def run_revoke(session: Session) -> None:
@@ -34,7 +33,6 @@ def run_revoke(session: Session) -> None:
     except EtcdError as error:
         raise Exit(ERROR, f"failed to revoke lease ({error})") from None
     session.printer().lease_revoke(lease_id, response)
-    session.printer().flush()
 
 
 def run_time_to_live(session: Session) -> None:
@@ -49,7 +47,6 @@ def run_time_to_live(session: Session) -> None:
     except EtcdError as error:
         raise Exit(BAD_CONNECTION, str(error)) from None
     session.printer().lease_time_to_live(response, with_keys=with_keys)
-    session.printer().flush()
 
 
 def run_list(session: Session) -> None:
@@ -59,7 +56,6 @@ def run_list(session: Session) -> None:
     except EtcdError as error:
         raise Exit(BAD_CONNECTION, str(error)) from None
     session.printer().lease_list(response)
-    session.printer().flush()
 
 
 def run_keep_alive(session: Session) -> None:

@@ -9,7 +9,6 @@ import asyncio
 import os
 from typing import TYPE_CHECKING
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.child import ChildError, run_child
 from etcdkit.cli.etcdctl.command.candidate import Candidate, session_lease
@@ -24,10 +23,7 @@ def run(session: Session) -> None:
     if not session.words:
         raise Exit(BAD_ARGS, "lock takes a lock name argument and an optional command to execute")
     session.printer()
-    try:
-        asyncio.run(_lock(session, session.arguments[0], session.words[1:]))
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    asyncio.run(_lock(session, session.arguments[0], session.words[1:]))
 
 
 async def _lock(session: Session, name: bytes, command: list[str]) -> None:

@@ -8,8 +8,7 @@ from time import sleep
 from typing import Final
 
 from etcdkit.admin.mirror import MirrorJob
-from etcdkit.base.errors import EtcdError
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 
@@ -32,10 +31,7 @@ def run(session: Session) -> None:
         changes_max=session.flags.integer("max-txn-ops"),
     )
     threading.Thread(target=print_counts, args=(mirror, COUNT_SECONDS), daemon=True).start()
-    try:
-        mirror.run(session.flags.integer("rev"))
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    mirror.run(session.flags.integer("rev"))
 
 
 def choose_prefix(flags: ParsedFlags) -> bytes:

@@ -2,17 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TypeVar
-
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import SPACES, GoError, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
-from etcdkit.client.rpc.client import RpcClient
-
-Answer = TypeVar("Answer")
 
 
 def run_add(session: Session) -> None:
@@ -22,38 +16,37 @@ def run_add(session: Session) -> None:
         raise Exit(BAD_ARGS, "too many arguments")
     urls = _peer_urls(session)
     learner = session.flags.boolean("learner")
-    answer = _ask(session, lambda client: client.cluster.member_add(urls, is_learner=learner), urls)
+    client = session.client()
+    _check_urls(urls)
+    answer = client.cluster.member_add(urls, is_learner=learner)
     session.printer().member_add(session.words[0], ",".join(urls), answer)
-    session.printer().flush()
 
 
 def run_remove(session: Session) -> None:
     member_id = _member_id(session)
-    answer = _ask(session, lambda client: client.cluster.member_remove(member_id))
+    answer = session.client().cluster.member_remove(member_id)
     session.printer().member_remove(member_id, answer)
-    session.printer().flush()
 
 
 def run_update(session: Session) -> None:
     member_id = _member_id(session)
     urls = _peer_urls(session)
-    answer = _ask(session, lambda client: client.cluster.member_update(member_id, urls), urls)
+    client = session.client()
+    _check_urls(urls)
+    answer = client.cluster.member_update(member_id, urls)
     session.printer().member_update(member_id, answer)
-    session.printer().flush()
 
 
 def run_promote(session: Session) -> None:
     member_id = _member_id(session)
-    answer = _ask(session, lambda client: client.cluster.member_promote(member_id))
+    answer = session.client().cluster.member_promote(member_id)
     session.printer().member_promote(member_id, answer)
-    session.printer().flush()
 
 
 def run_list(session: Session) -> None:
     linearizable = not is_serializable(session.flags)
-    answer = _ask(session, lambda client: client.cluster.member_list(linearizable=linearizable))
+    answer = session.client().cluster.member_list(linearizable=linearizable)
     session.printer().member_list(answer)
-    session.printer().flush()
 
 
 def chosen_endpoints(session: Session) -> list[str]:
@@ -70,21 +63,15 @@ def chosen_endpoints(session: Session) -> list[str]:
     return [url for member in members for url in member.clientURLs]
 
 
-def _ask(session: Session, call: Callable[[RpcClient], Answer], peer_urls: list[str] | None = None) -> Answer:
-    """Make one call; invalid peer URLs are refused without a request."""
-    client = session.client()
-    if peer_urls is not None:
-        # Imported here because only two commands need it.
-        from etcdkit.base.urls import UrlError, check_url
+def _check_urls(urls: list[str]) -> None:
+    """Refuse invalid peer URLs without a request."""
+    # Imported here because only two commands need it.
+    from etcdkit.base.urls import UrlError, check_url
 
-        try:
-            for url in peer_urls:
-                check_url(url.strip(SPACES))
-        except UrlError as error:
-            raise Exit(ERROR, str(error)) from None
     try:
-        return call(client)
-    except EtcdError as error:
+        for url in urls:
+            check_url(url.strip(SPACES))
+    except UrlError as error:
         raise Exit(ERROR, str(error)) from None
 
 

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import GoError, parse_uint
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdctl.session import Session
 
 if TYPE_CHECKING:
@@ -23,21 +22,14 @@ def run(session: Session) -> None:
     session.settle()
     session.printer()
     client, leader = _find_leader(session)
-    try:
-        response = client.maintenance.move_leader(target)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    response = client.maintenance.move_leader(target)
     session.printer().move_leader(leader, target, response)
-    session.printer().flush()
 
 
 def _find_leader(session: Session) -> tuple[RpcClient, int]:
     for endpoint in session.endpoints:
         client = session.new_client([endpoint])
-        try:
-            status = client.maintenance.status()
-        except EtcdError as error:
-            raise Exit(ERROR, str(error)) from None
+        status = client.maintenance.status()
         if status.header.member_id == status.leader:
             return client, status.leader
         client.close()

@@ -7,9 +7,8 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import GoError, parse_int
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.method import KV_PUT
@@ -21,13 +20,8 @@ _NO_VALUE_TEXT: Final = "put command needs 1 argument and input from stdin or 2 
 
 def run(session: Session) -> None:
     request = parse_put(session.flags, sys.stdin.buffer.read)
-    client = session.client()
-    try:
-        response = client.call(KV_PUT, request)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    response = session.client().call(KV_PUT, request)
     session.printer().put(response)
-    session.printer().flush()
 
 
 def parse_put(flags: ParsedFlags, read_value: Callable[[], bytes]) -> rpc.PutRequest:

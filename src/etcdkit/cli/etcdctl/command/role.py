@@ -6,7 +6,6 @@ import os
 from typing import Final
 
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
-from etcdkit.cli.etcdctl.command.user import ask
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import prefix_end
@@ -19,31 +18,27 @@ OPEN_END: Final = b"\0"
 
 def run_add(session: Session) -> None:
     name = _one_name(session, "add")
-    answer = ask(session, method.ROLE_ADD, rpc.AuthRoleAddRequest(name=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_ADD, rpc.AuthRoleAddRequest(name=os.fsencode(name)))
     session.printer().auth_change(f"Role {name} created", answer)
-    session.printer().flush()
 
 
 def run_delete(session: Session) -> None:
     name = _one_name(session, "delete")
-    answer = ask(session, method.ROLE_DELETE, rpc.AuthRoleDeleteRequest(role=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_DELETE, rpc.AuthRoleDeleteRequest(role=os.fsencode(name)))
     session.printer().auth_change(f"Role {name} deleted", answer)
-    session.printer().flush()
 
 
 def run_get(session: Session) -> None:
     name = _one_name(session, "get")
-    answer = ask(session, method.ROLE_GET, rpc.AuthRoleGetRequest(role=os.fsencode(name)))
+    answer = session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=os.fsencode(name)))
     session.printer().role_get(name, answer)
-    session.printer().flush()
 
 
 def run_list(session: Session) -> None:
     if session.words:
         raise Exit(BAD_ARGS, "role list command requires no arguments")
-    answer = ask(session, method.ROLE_LIST, rpc.AuthRoleListRequest())
+    answer = session.client().call(method.ROLE_LIST, rpc.AuthRoleListRequest())
     session.printer().role_list(answer)
-    session.printer().flush()
 
 
 def run_grant_permission(session: Session) -> None:
@@ -60,9 +55,8 @@ def run_grant_permission(session: Session) -> None:
     key, end = _key_range(session, words[2:])
     permission = auth_pb2.Permission(permType=kinds.Value(kind), key=key or OPEN_END, range_end=end)
     request = rpc.AuthRoleGrantPermissionRequest(name=os.fsencode(words[0]), perm=permission)
-    answer = ask(session, method.ROLE_GRANT_PERMISSION, request)
+    answer = session.client().call(method.ROLE_GRANT_PERMISSION, request)
     session.printer().auth_change(f"Role {words[0]} updated", answer)
-    session.printer().flush()
 
 
 def run_revoke_permission(session: Session) -> None:
@@ -74,9 +68,8 @@ def run_revoke_permission(session: Session) -> None:
         )
     key, end = _key_range(session, words[1:])
     request = rpc.AuthRoleRevokePermissionRequest(role=os.fsencode(words[0]), key=key or OPEN_END, range_end=end)
-    answer = ask(session, method.ROLE_REVOKE_PERMISSION, request)
+    answer = session.client().call(method.ROLE_REVOKE_PERMISSION, request)
     session.printer().auth_change(_revoked_text(words[0], words[1], os.fsdecode(end)), answer)
-    session.printer().flush()
 
 
 def _revoked_text(role: str, key: str, end: str) -> str:

@@ -14,9 +14,8 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import SPACES
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, INVALID_INPUT, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, INVALID_INPUT, Exit
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet
 from etcdkit.cli.etcdctl.command.compare import CompareError, parse_compare
 from etcdkit.cli.etcdctl.command.delete import parse_delete
@@ -51,13 +50,9 @@ def run(session: Session) -> None:
     success = _read_operations(session.behavior)
     _prompt("failure requests (get, put, del):", interactive)
     failure = _read_operations(session.behavior)
-    try:
-        # As in etcdctl: a transaction has no time limit.
-        response = client.kv.txn(compares, success, failure, timeout=None)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
+    # As in etcdctl: a transaction has no time limit.
+    response = client.kv.txn(compares, success, failure, timeout=None)
     session.printer().txn(response)
-    session.printer().flush()
 
 
 def _prompt(text: str, interactive: bool) -> None:

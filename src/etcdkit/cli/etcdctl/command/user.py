@@ -6,8 +6,7 @@ import os
 
 from google.protobuf.message import Message
 
-from etcdkit.base.errors import EtcdError
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.common.password import read_password
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc import method
@@ -43,26 +42,23 @@ def run_delete(session: Session) -> None:
 
 def run_get(session: Session) -> None:
     name = _one_name(session, "get")
-    answer = ask(session, method.USER_GET, rpc.AuthUserGetRequest(name=os.fsencode(name)))
+    answer = session.client().call(method.USER_GET, rpc.AuthUserGetRequest(name=os.fsencode(name)))
     printer = session.printer()
     if not session.flags.boolean("detail"):
         printer.user_get(name, answer)
-        printer.flush()
         return
     printer.line(f"User: {name}")
     for role in answer.roles:
         printer.line("")
         printer.flush()
-        printer.role_get(os.fsdecode(role), ask(session, method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)))
-    printer.flush()
+        printer.role_get(os.fsdecode(role), session.client().call(method.ROLE_GET, rpc.AuthRoleGetRequest(role=role)))
 
 
 def run_list(session: Session) -> None:
     if session.words:
         raise Exit(BAD_ARGS, "user list command requires no arguments")
     session.printer()
-    session.printer().user_list(ask(session, method.USER_LIST, rpc.AuthUserListRequest()))
-    session.printer().flush()
+    session.printer().user_list(session.client().call(method.USER_LIST, rpc.AuthUserListRequest()))
 
 
 def run_passwd(session: Session) -> None:
@@ -95,15 +91,5 @@ def _one_name(session: Session, command: str) -> str:
 
 
 def _ask_and_print(session: Session, target: Method[Answer], request: Message, text: str) -> None:
-    answer = ask(session, target, request)
+    answer = session.client().call(target, request)
     session.printer().auth_change(text, answer)
-    session.printer().flush()
-
-
-def ask(session: Session, target: Method[Answer], request: Message) -> Answer:
-    """Make one call; exit with the server's error if it fails."""
-    client = session.client()
-    try:
-        return client.call(target, request)
-    except EtcdError as error:
-        raise Exit(ERROR, str(error)) from None
