@@ -10,6 +10,7 @@ It needs no library but protobuf; commands that work on files of a server name w
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from typing import Final, NoReturn
@@ -23,10 +24,13 @@ from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
 
 API_VARIABLE: Final = "ETCDCTL_API"
+# About the number of objects that the imports of a short command make: a collection would find no garbage among them.
+COLLECTION_THRESHOLD: Final = 20_000
 
 
 def main() -> int:
     """Run etcdctl with the process's arguments; return the exit code."""
+    gc.set_threshold(COLLECTION_THRESHOLD)
     _die_of_an_interrupt()
     die_of_closed_output()
     if sys.stdin is None:  # The shell closed it: `etcdctl ... <&-`.

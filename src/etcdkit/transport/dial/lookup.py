@@ -27,7 +27,8 @@ def is_numeric_host(host: str) -> bool:
 
 def find_places(host: str, port: int | str | None) -> list[tuple[socket.AddressFamily, Any]]:
     """Return family and socket address of each address of a host. Block. Raise OSError; UnicodeError for a..b."""
-    found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    # For a str, Python imports the codec of international names. An IP address needs none.
+    found = socket.getaddrinfo(host.encode() if is_numeric_host(host) else host, port, type=socket.SOCK_STREAM)
     return list(dict.fromkeys((family, place) for family, _, _, _, place in found))
 
 

@@ -38,6 +38,14 @@ def test_get_brings_in_only_what_it_needs() -> None:
     assert not {name for name in modules if name.startswith(("etcdkit.server", "etcdkit.state", "etcdkit.storage"))}
 
 
+def test_a_get_from_an_ip_address_imports_nothing_for_names_or_tls() -> None:
+    with EtcdServer() as server:
+        modules = imported_by(
+            f"from etcdkit.cli.etcdctl.main import run; run(['get', 'k', '--endpoints={server.endpoint}'])"
+        )
+    assert "etcdkit.client.rpc.client" in modules and not modules & {"encodings.idna", "ssl", "asyncio", "logging"}
+
+
 def test_a_command_without_a_client_brings_no_protobuf_in() -> None:
     modules = imported_by("import etcdkit.cli.etcdctl.main, etcdkit.cli.common.version")
     assert "google.protobuf" not in modules
