@@ -1,13 +1,10 @@
-"""Puts the dashboard before the HTTP services of a member's client port.
-
-It is built at its first request: most members never get one, and its modules include the whole client.
-"""
+"""Puts the dashboard before the HTTP services of a member's client port, and builds it at its first request."""
 
 from __future__ import annotations
 
 import dataclasses
 import logging
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Receive, Scope, Send
@@ -22,9 +19,6 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.server import Server
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, TlsClient
-
-if TYPE_CHECKING:
-    from etcdkit.api.dashboard.asgi import DashboardMount
 
 OFF: Final = "false"
 METRICS_SECONDS_MAX: Final = 2.0
@@ -60,30 +54,28 @@ def add_dashboard(
             methods, server.member_id, peers, read_metrics, token=token, address=address, common_name=common_name
         )
 
-    mount: ASGIApp | None = None
+    def build() -> ASGIApp:
+        from etcdkit.api.dashboard.asgi import DashboardMount  # it imports the whole client, and few members need it
+
+        return DashboardMount(
+            app,
+            connect,
+            hosts=known_hosts(config),
+            reach=config.enable_dashboard,
+            changes_without_auth=config.dashboard_changes_without_auth,
+            is_auth_enabled=lambda: server.auth.is_enabled,
+            session={"server": config.name, "version": config.behavior.version, "user": "", "has_login": True},
+        )
+
+    front = app
 
     async def serve(scope: Scope, receive: Receive, send: Send) -> None:
-        nonlocal mount
-        if mount is None and scope.get("path", "").startswith("/dashboard"):
-            mount_type = await run_on_thread(_import_mount)
-            mount = mount_type(
-                app,
-                connect,
-                hosts=known_hosts(config),
-                reach=config.enable_dashboard,
-                changes_without_auth=config.dashboard_changes_without_auth,
-                is_auth_enabled=lambda: server.auth.is_enabled,
-                session={"server": config.name, "version": config.behavior.version, "user": "", "has_login": True},
-            )
-        await (mount or app)(scope, receive, send)
+        nonlocal front
+        if front is app and scope.get("path", "").startswith("/dashboard"):
+            front = await run_on_thread(build)
+        await front(scope, receive, send)
 
     return serve
-
-
-def _import_mount() -> type[DashboardMount]:
-    from etcdkit.api.dashboard.asgi import DashboardMount
-
-    return DashboardMount
 
 
 def known_hosts(config: Config) -> frozenset[str]:
