@@ -111,7 +111,10 @@ def run(words: list[str]) -> int:
     if flags.boolean("help") or not command.module:
         _print_usage(found.path)
         return OK
-    command.run(Session(flags, os.environ))
+    try:
+        command.run(Session(flags, os.environ))
+    except EtcdError as error:
+        raise Exit(ERROR, str(error)) from None
     return OK
 
 
