@@ -10,7 +10,8 @@ from __future__ import annotations
 import asyncio
 import os
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractAsyncContextManager, suppress
 from pathlib import Path
 
 import pytest
@@ -18,10 +19,12 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.sim.linearizability import check_history
+from tests.clients.machine import go_etcd
 from tests.e2e.clusters.board import Board, running_board
 from tests.e2e.clusters.clients import Clients
 from tests.patience import PATIENCE_SECONDS
 
+IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
 ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))
 CLIENTS_PER_MEMBER = 2
 # Frequent snapshots and a short log: whoever was away comes back by a snapshot as often as by the log.
@@ -92,18 +95,43 @@ TROUBLES: tuple[Nemesis, ...] = (_kill_one, _kill_the_leader, _kill_all, _pause_
 def test_a_cluster_keeps_its_promises_in_trouble(tmp_path: Path, size: int) -> None:
     seed = random.SystemRandom().randrange(1 << 32)
     print(f"seed {seed}")  # pytest shows it where the test fails
-    asyncio.run(_campaign(tmp_path, size, random.Random(seed)))
+    asyncio.run(_campaign(running_board(tmp_path, size, *FLAGS), TROUBLES, ROUNDS, random.Random(seed)))
 
 
-async def _campaign(folder: Path, size: int, rng: random.Random) -> None:
-    async with running_board(folder, size, *FLAGS) as board:
+async def _split_the_first_as_leader(board: Board, clients: Clients, rng: random.Random) -> None:
+    """It loses the others, or one direction to them, while its clients go on reading."""
+    while (leader := await board.find_leader()) != 0:
+        with suppress(EtcdError):
+            async with AsyncRpcClient([board.endpoints[leader]]) as client:
+                await client.maintenance.move_leader(board.ids[0], timeout=ATTEMPT_SECONDS)
+        await clients.wait_done(10)
+    outward, inward = [(0, 1), (0, 2)], [(1, 0), (2, 0)]
+    await board.links.cut(rng.choice([outward + inward, outward, inward, [(0, 1), (1, 0)]]))
+    await clients.wait_done(rng.randrange(200, 600))
+    await board.links.heal()
+
+
+@pytest.mark.parametrize("version", ["3.7.4", *(["3.5.36", "3.6.17"] if IS_LONG else [])])
+@pytest.mark.parametrize("leads", ["ours", "go"])
+@pytest.mark.timeout(120 + ROUNDS * 30)
+def test_a_mixed_cluster_is_linearizable_under_partitions(tmp_path: Path, leads: str, version: str) -> None:
+    """Our leader counts the follower that asks for a read as a witness, also if that is one of Go's."""
+    others = dict.fromkeys([1, 2] if leads == "ours" else [0], go_etcd(version) / "etcd")
+    board = running_board(tmp_path, 3, f"--behave-as={version[:3]}", others=others)
+    asyncio.run(_campaign(board, [_split_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
+
+
+async def _campaign(
+    starting: AbstractAsyncContextManager[Board], troubles: Sequence[Nemesis], rounds: int, rng: random.Random
+) -> None:
+    async with starting as board:
         clients = Clients(board.endpoints, rng)
         watching = asyncio.ensure_future(clients.watch())
         asking = asyncio.ensure_future(clients.run(CLIENTS_PER_MEMBER))
         try:
-            for _ in range(ROUNDS):
+            for _ in range(rounds):
                 async with asyncio.timeout(PATIENCE_SECONDS):
-                    await rng.choice(TROUBLES)(board, clients, rng)
+                    await rng.choice(troubles)(board, clients, rng)
                     await clients.wait_done(rng.randrange(50, 150))
                 board.check_alive()
             await board.wait_serving()

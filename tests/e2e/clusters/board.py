@@ -114,8 +114,11 @@ async def _reads(client: AsyncRpcClient) -> bool:
 
 
 @asynccontextmanager
-async def running_board(folder: Path, size: int, *flags: str) -> AsyncIterator[Board]:
-    """A new cluster of ours in which every member serves."""
+async def running_board(
+    folder: Path, size: int, *flags: str, others: dict[int, Path] | None = None
+) -> AsyncIterator[Board]:
+    """A new cluster in which every member serves. They are ours, with `flags`, except for the programs in `others`."""
+    others = others or {}
     listen_ports, proxy_ports = ([free_port() for _ in range(size)] for _ in range(2))
     links = Links(listen_ports, proxy_ports)
     ids = [compute_member_id((f"http://127.0.0.1:{port}",), TOKEN) for port in proxy_ports]
@@ -129,8 +132,11 @@ async def running_board(folder: Path, size: int, *flags: str) -> AsyncIterator[B
             size,
             cluster_token=TOKEN,
             ports=[(free_port(), port) for port in proxy_ports],
-            binaries=[ours_binary("etcd")] * size,
-            own_flags=[[f"--listen-peer-urls=http://127.0.0.1:{port}", *flags] for port in listen_ports],
+            binaries=[others.get(number, ours_binary("etcd")) for number in range(size)],
+            own_flags=[
+                [f"--listen-peer-urls=http://127.0.0.1:{port}", *(() if number in others else flags)]
+                for number, port in enumerate(listen_ports)
+            ],
             environment=slow_disk(folder),
         ) as cluster:
             board = Board(cluster, links, ids)
