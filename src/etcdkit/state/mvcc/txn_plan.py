@@ -175,11 +175,12 @@ def _read_op(data: bytes, start: int, stop: int, fields_max: int, is_new: bool) 
 def _parse(kind: Any, data: bytes, is_new: bool) -> Any:
     """Nested levels enter the log as the client sent them, and a Go member ends at a field of the wrong type."""
     message = kind.FromString(data)
-    if is_new and (unknown := UnknownFieldSet(message)):
-        if len(unknown) > EXTRA_FIELDS_MAX or any(
-            one.field_number in kind.DESCRIPTOR.fields_by_number for one in unknown
-        ):
-            raise ValueError("a field has the wrong wire type, or too many are unknown")
+    unknown: Any = UnknownFieldSet(message) if is_new else ()
+    if len(unknown) > EXTRA_FIELDS_MAX:
+        raise TooManyOps
+    for field in unknown:
+        if field.field_number in kind.DESCRIPTOR.fields_by_number:
+            raise ValueError(f"field {field.field_number} has wire type {field.wire_type}")
     return message
 
 
