@@ -121,6 +121,23 @@ def test_members_with_different_users(other, is_found):
     assert [finding.is_critical for finding in CHECKS["hashes"](facts)] == [True] * is_found
 
 
+@pytest.mark.parametrize(("later", "is_found"), [(5, True), (6, False)])  # with 6, the user was added meanwhile
+def test_different_users_at_one_auth_revision(later, is_found):
+    facts = cluster(member(1), member(2))
+    one, other = facts.members
+    one.auth_states, one.auth_names = [(5, True), (5, True)], ([b"root"], [])
+    other.auth_states, other.auth_names = [(5, True), (later, True)], ([b"alice", b"root"], [])
+    assert len(list(CHECKS["hashes"](facts))) == is_found
+
+
+@pytest.mark.parametrize(("applied", "free", "is_found"), [(10, 15e6, True), (10, 30e6, False), (9000, 15e6, False)])
+def test_a_follower_without_room_for_a_snapshot(applied, free, is_found):
+    leader, follower = member(1), member(2, {"etcdkit_disk_free_bytes": free, "etcdkit_defrag_needed_bytes": 2e6})
+    leader.status.dbSizeInUse, leader.status.raftIndex, follower.status.raftAppliedIndex = 9_000_000, 9000, applied
+    texts = [finding.text for finding in CHECKS["disk"](cluster(leader, follower))]
+    assert texts == ["The disk of m2 has 15 MB free; catching up by a snapshot needs 21 MB."] * is_found
+
+
 def test_a_full_cluster_without_one_voter_is_not_advised_a_rolling_defragmentation():
     facts = cluster(member(1), member(2), member(3, leader=0))
     facts.alarms = [rpc.AlarmMember(alarm=rpc.NOSPACE)]

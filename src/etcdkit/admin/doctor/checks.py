@@ -6,10 +6,12 @@ import shlex
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import permutations
 from typing import Final
 
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
+from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.errors import PermissionDenied, UserEmpty
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
@@ -55,7 +57,7 @@ def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
     elif facts.has_hidden_voters:
         yield Finding(f"The cluster has its majority, but only {working}.", command if stuck else _reach_all(facts))
     elif facts.may_fail < 0:
-        command += "" if stuck else "; if their disks are lost: etcd --force-new-cluster"
+        command += "" if stuck else "; if their disks are lost, once and on one member: etcd --force-new-cluster"
         yield Finding(f"Only {working}, and the cluster needs {facts.quorum}.", command, True)
     elif facts.may_fail == 0:
         if facts.working_voters == len(facts.voters):
@@ -177,15 +179,15 @@ def check_hashes(facts: ClusterFacts) -> Iterator[Finding]:
 
 def _compare_users(facts: ClusterFacts) -> Iterator[Finding]:
     """The state only grows. So even while users change, no second reading is below a first one of another member."""
-    if read := [each for each in facts.members if len(each.auth_states) == 2]:
-        ahead, behind = max(read, key=lambda it: it.auth_states[0]), min(read, key=lambda it: it.auth_states[1])
-        if ahead.auth_states[0] > behind.auth_states[1]:
-            shown = ", ".join(
-                f"{it.name}: {it.auth_states[1][0]}{'' if it.auth_states[1][1] else ' off'}" for it in read
-            )
-            lists = "; ".join(f"{facts.etcdctl(each.endpoint)} user list" for each in (ahead, behind))
+    read = [each for each in facts.members if len(each.auth_states) == 2]
+    for one, other in permutations(read, 2):
+        is_comparable = len({*one.auth_states, *other.auth_states}) == 1 and one.auth_names and other.auth_names
+        if one.auth_states[0] > other.auth_states[1] or (is_comparable and one.auth_names != other.auth_names):
+            shown = ", ".join(f"{it.name}: {it.auth_states[1][0]}{' off' * (not it.auth_states[1][1])}" for it in read)
+            lists = "; ".join(f"{facts.etcdctl(each.endpoint)} user list" for each in (one, other))
             text = f"The members have different users, roles or passwords (auth revisions: {shown})."
             yield Finding(text, f"{lists}  # and `role list`; keep the right side, and replace the other members", True)
+            return
 
 
 def _is_at_rest(first: rpc.StatusResponse, later: rpc.StatusResponse) -> bool:
@@ -230,12 +232,14 @@ def check_space(facts: ClusterFacts) -> Iterator[Finding]:
 
 def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
     """Go's members do not tell how much room they have."""
+    size = max((each.status.dbSizeInUse for each in facts.members if each.status and each.is_leader), default=0)
     for each in facts.members:
         free, needed = (int(each.metric(f"etcdkit_{name}_bytes") or 0) for name in ("disk_free", "defrag_needed"))
+        work = "a defragmentation"
+        if needed and size and _lag(facts, each) > LAG_ENTRIES_MAX:  # The file, and the store that is made of it.
+            needed, work = max((needed, work), (2 * size + reserve_for(size), "catching up by a snapshot"))
         if free < needed:
-            text = (
-                f"The disk of {each.name} has {human_bytes(free)} free; a defragmentation needs {human_bytes(needed)}."
-            )
+            text = f"The disk of {each.name} has {human_bytes(free)} free; {work} needs {human_bytes(needed)}."
             yield Finding(text, f"df -h DATA_DIR  # on {each.name}: remove other files, or make the disk larger")
 
 
@@ -330,10 +334,11 @@ def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:
         command = f"{etcdctl} user add root && {etcdctl} user grant-role root root"
         yield Finding(text, f"{command}  # give each client a user, or it is locked out; then: {etcdctl} auth enable")
     elif urls := [url for each in facts.members for url in each.open_peer_urls]:
-        command = "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA  # on all members, with https as peer URLs"
+        command = "etcd --peer-client-cert-auth --peer-trusted-ca-file=CA --peer-cert-file=CERT --peer-key-file=KEY"
+        command += "  # on all members, each after a `member update` to https as its peer URL"
         yield Finding(f"The peer port serves keys without a password or a certificate at {', '.join(urls)}.", command)
     if urls := [url for each in facts.members for url in each.open_v2_urls]:
-        command = "etcd --client-cert-auth --trusted-ca-file=CA  # on all members; or add v2 users, and restrict guest"
+        command = "etcd --client-cert-auth --trusted-ca-file=CA  # on all members, with https; or restrict v2's guest"
         yield Finding(f"The v2 API serves keys without a password or a certificate at {', '.join(urls)}.", command)
 
 

@@ -42,6 +42,7 @@ class MemberFacts:
     first_metrics: dict[str, dict[str, float]] = field(default_factory=dict)  # of the beginning of the survey
     hash: Hash | None = None
     auth_states: list[tuple[int, bool]] = field(default_factory=list)  # auth revision, and whether it is on; read twice
+    auth_names: tuple[list[bytes], list[bytes]] | None = None  # of users and of roles, between these two readings
     has_retention_flag: bool = False  # its command line turns automatic compaction on
     clock_offset: tuple[float, float] | None = None  # the least and the most by which its clock is ahead of ours
     expiries: dict[str, int] = field(default_factory=dict)  # Unix seconds, by where the certificate is

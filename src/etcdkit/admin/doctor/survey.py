@@ -27,7 +27,8 @@ from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
 
 ResponseT = TypeVar("ResponseT")
-Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.AuthStatusResponse
+AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
+Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | AuthAnswer
 AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
@@ -256,12 +257,20 @@ class Survey:
         asked = [each for each in self._facts.voters if each.status is not None and each.works]
         if len(asked) > 1 and not any(it.status and it.status.version.startswith("3.4.") for it in self._facts.members):
             await asyncio.gather(*map(self._read_auth_state, asked))
+            await asyncio.gather(*(self._read_auth_names(each) for each in asked if each.auth_states))
             await asyncio.gather(*(self._read_auth_state(each) for each in asked if each.auth_states))
 
     async def _read_auth_state(self, each: MemberFacts) -> None:
         call = self._client(each.endpoint).call(method.AUTH_STATUS, rpc.AuthStatusRequest())
         if found := await self._ask(each, call, "the users", "hashes"):
             each.auth_states.append((found.authRevision, found.enabled))
+
+    async def _read_auth_names(self, each: MemberFacts) -> None:
+        call = self._client(each.endpoint).call
+        users = await self._ask(each, call(method.USER_LIST, rpc.AuthUserListRequest()), "the users", "hashes")
+        roles = await self._ask(each, call(method.ROLE_LIST, rpc.AuthRoleListRequest()), "the roles", "hashes")
+        if users and roles:
+            each.auth_names = sorted(users.users), sorted(roles.roles)
 
     async def _read_later_status(self, each: MemberFacts) -> None:
         call = self._client(each.endpoint).maintenance.status()
