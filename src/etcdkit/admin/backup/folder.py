@@ -38,6 +38,7 @@ from etcdkit.admin.archive.lineage import (
 )
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.errors import AdminError, FileError, file_errors
+from etcdkit.base.files import open_private
 
 # Archives contain all keys and the password hashes of all users.
 FILE_MODE: Final = 0o600
@@ -130,10 +131,6 @@ def replace_text(path: Path, text: str, mode: int = FILE_MODE) -> None:
         os.replace(part, path)
     finally:
         part.unlink(missing_ok=True)
-
-
-def open_private(path: str, flags: int) -> int:
-    return os.open(path, flags | os.O_CLOEXEC, FILE_MODE)
 
 
 def reported(path: Path) -> AbstractContextManager[None]:

@@ -31,11 +31,12 @@ from etcdkit.admin.archive.lineage import read_last_state
 from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged
 from etcdkit.admin.backup.continuity import Break
 from etcdkit.admin.backup.feed import Feed
-from etcdkit.admin.backup.folder import open_private, reported
+from etcdkit.admin.backup.folder import reported
 from etcdkit.admin.backup.follower import Follower
 from etcdkit.admin.backup.saver import FULL_BESIDE, FULL_PART, RETRY_SECONDS, Saver, check_part, seconds_until_due
 from etcdkit.admin.backup.times import Times
 from etcdkit.admin.errors import AdminError
+from etcdkit.base.files import open_private
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter

@@ -13,7 +13,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.admin.backup.folder import open_private, replace_text
+from etcdkit.admin.backup.folder import replace_text
+from etcdkit.base.files import open_private
 from etcdkit.storage.bolt.reader import Item
 
 # The last line may be half a line. Those of older versions have no fingerprint.

@@ -14,6 +14,7 @@ from typing import Final
 
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.errors import reason_of
+from etcdkit.base.files import sync_directory
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
@@ -43,7 +44,7 @@ def run_save(session: Session) -> None:
     except OSError as error:
         os.unlink(part)
         raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({reason_of(error)})") from None
-    _sync_directory(os.path.dirname(path) or ".")
+    sync_directory(os.path.dirname(path) or ".")
     log.step("saved", {"path": path})
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
@@ -70,12 +71,3 @@ def _save_into_folder(session: Session) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda number, frame: signals.append(number))
     save_archives(session, session.words[0], settings, is_stopping=lambda: bool(signals), log=PrintedLog())
-
-
-def _sync_directory(path: str) -> None:
-    """Sync the directory, so that the new file name is durable."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
