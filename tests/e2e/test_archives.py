@@ -152,7 +152,9 @@ def test_a_stopped_service_covers_all_before_the_signal(server, start, tmp_path,
 
 
 def test_a_service_that_is_stopped_without_a_member_fails(server, start, tmp_path):
-    service = start(tmp_path / "archives", "--incremental", "--every=1h", "--dial-timeout=200ms")
+    # A read that is under way when the member dies is repeated until its time is over.
+    hasty = "--dial-timeout=200ms", "--command-timeout=3s"
+    service = start(tmp_path / "archives", "--incremental", "--every=1h", *hasty)
     wait_until(lambda: "saved" in service.printed)
     server.kill()
     service.signal(signal.SIGTERM)
