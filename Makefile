@@ -28,7 +28,7 @@ help:
 run: setup            ## start a member on 127.0.0.1:2379 (its data in ./default.etcd); ARGS="--name x" adds flags
 	exec .venv/bin/etcd $(ARGS)
 
-build:                ## compile the hot modules, for a member about twice as fast: three minutes on two cores
+build:                ## compile the hot modules, for a member about twice as fast: two minutes on two cores
 	@ETCDKIT_PURE=0 tools/setup.sh run
 
 unit: dev             ## the unit tests that start no members or clusters: a minute on two cores

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import sysconfig
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from setuptools import Extension, setup
@@ -59,29 +60,57 @@ def make_extensions() -> list[Extension]:
 
     print("translating the hot modules to C", flush=True)
     groups = tomllib.loads(Path("pyproject.toml").read_text())["tool"]["etcdkit"]["compiled"]
-    return extensions + mypycify(
+    compiled: list[Extension] = mypycify(
         ["--config-file=tools/mypyc.ini", *[path for group in groups.values() for path in group]],
-        opt_level="2",
+        opt_level="1",
         debug_level="0",
-        # One C file per group, so that two cores have something to do.
+        multi_file=True,
         separate=[(group, f"etcdkit.{name}") for name, group in groups.items()],
     )
+    for extension in compiled:
+        extension.include_dirs.append("build/etcdkit")  # where mypyc puts the headers of the groups
+        # The headers define variables, which all files of a group must share. Hidden functions are called directly.
+        extension.extra_compile_args = [*extension.extra_compile_args, "-fcommon", "-fvisibility=hidden"]
+    return extensions + compiled
 
 
-class BuildWithProgress(build_ext):
-    """Prints a line for each large extension. The others only load these, and take no time."""
+class BuildChanged(build_ext):
+    """Compiles only the C files that have changed, on all cores. Setuptools would compile all files of an extension."""
 
-    def build_extension(self, extension: Extension) -> None:
-        product = Path(self.get_ext_fullpath(extension.name))
-        built_at = product.stat().st_mtime if product.exists() else 0.0
-        is_due = any(os.path.getmtime(path) > built_at for path in [*extension.sources, *extension.depends])
-        kilobytes = sum(map(os.path.getsize, extension.sources)) // 1000
-        is_shown = is_due and kilobytes > 100
-        if is_shown:
-            print(f"compiling {extension.name} ({kilobytes:,} kB of C)", flush=True)
-        super().build_extension(extension)
-        if is_shown:
-            print(f"compiled {extension.name}", flush=True)
+    def build_extensions(self) -> None:
+        owners = {source: extension for extension in self.extensions for source in extension.sources}
+        due = [source for source, extension in owners.items() if self.is_due(source, extension)]
+        due.sort(key=os.path.getsize, reverse=True)
+        total, done, shown = sum(map(os.path.getsize, due)), 0, 0
+        with ThreadPoolExecutor(os.cpu_count()) as pool:
+            for size in pool.map(self.compile, due, [owners[source] for source in due]):
+                done += size
+                if (tenths := 10 * done // total) > shown:
+                    shown = tenths
+                    print(f"compiled {done // 1000:,} of {total // 1000:,} kB of C", flush=True)
+        for extension in self.extensions:
+            objects = [self.object_of(source) for source in extension.sources]
+            extension.sources, extension.extra_objects, extension.depends = [], objects, objects
+        super().build_extensions()
+
+    def object_of(self, source: str) -> str:
+        return str(self.compiler.object_filenames([source], output_dir=self.build_temp)[0])
+
+    def is_due(self, source: str, extension: Extension) -> bool:
+        product = Path(self.object_of(source))
+        built_at = product.stat().st_mtime if product.exists() and not self.force else 0.0
+        return any(os.path.getmtime(path) > built_at for path in [source, *extension.depends])
+
+    def compile(self, source: str, extension: Extension) -> int:
+        """Return the size of the source, by which progress is measured."""
+        self.compiler.compile(
+            [source],
+            output_dir=self.build_temp,
+            macros=list(extension.define_macros),
+            include_dirs=extension.include_dirs,
+            extra_postargs=extension.extra_compile_args,
+        )
+        return os.path.getsize(source)
 
 
 is_building = bool(BUILDING.intersection(sys.argv)) and not os.environ.get("ETCDKIT_NO_EXTENSIONS")
@@ -89,6 +118,6 @@ if is_building:
     check_compiler()
 setup(
     ext_modules=make_extensions() if is_building else [],
-    cmdclass={"build_ext": BuildWithProgress},
+    cmdclass={"build_ext": BuildChanged},
     options={"build_ext": {"parallel": os.cpu_count() or 1}},
 )

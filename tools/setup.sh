@@ -110,7 +110,7 @@ sources="$settings $(hash_of src/etcdkit/transport/http2/*.p[yx][xdi])"
 if ! is_done extensions "$sources" || [ $pure = 0 -a ! -f build/compiled-sources.sha256 ]; then
   rm -f .venv/.etcdkit-extensions
   .venv/bin/python tools/compiled.py remove
-  [ $pure = 1 ] || echo "compiling what has changed: three minutes on two cores the first time"
+  [ $pure = 1 ] || echo "compiling what has changed: two minutes on two cores the first time"
   # With another order of sets, mypyc would write other C for the same source.
   PYTHONHASHSEED=0 ETCDKIT_PURE=$pure $folder/bin/python setup.py -q build_ext --inplace \
     --build-lib $folder/out --build-temp $folder/temp
@@ -119,7 +119,7 @@ if ! is_done extensions "$sources" || [ $pure = 0 -a ! -f build/compiled-sources
 fi
 wait $installing
 if [ $pure = 1 ]; then
-  echo 'etcdkit runs uncompiled, at about half its speed: `make build` compiles it, in three minutes' >&2
+  echo 'etcdkit runs uncompiled, at about half its speed: `make build` compiles it, in two minutes' >&2
 fi
 
 # The real etcd, to compare ours with it. Not in .venv, since both have a program called etcd.

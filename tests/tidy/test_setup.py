@@ -67,6 +67,33 @@ def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
     assert set_up("dev", ETCDPY_PURE="1") == ["binding", "uncompiled"]
 
 
+def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None:
+    pytest.importorskip("setuptools")
+    toy = '[Extension("toy", ["a.c", "b.c"], depends=["both.h"])]'
+    (tmp_path / "setup.py").write_text(
+        (REPOSITORY / "setup.py").read_text().replace("make_extensions() if", f"{toy} if")
+    )
+    (tmp_path / "cc").write_text('#!/bin/sh\necho "$@" >>calls\nexec cc "$@"\n')
+    (tmp_path / "cc").chmod(0o755)
+
+    def build(*changed: str) -> list[str]:
+        for path in tmp_path.rglob("*"):  # a second passes
+            os.utime(path, (path.stat().st_mtime - 2,) * 2)
+        for name in changed:
+            (tmp_path / name).write_text(f"int {name[0]}_{len(changed)};")
+        (tmp_path / "calls").write_text("")
+        command = [sys.executable, "setup.py", "build_ext", "--build-lib=out"]
+        subprocess.run(command, cwd=tmp_path, env=os.environ | {"CC": "./cc"}, check=True, capture_output=True)
+        return sorted(word for word in (tmp_path / "calls").read_text().split() if word.endswith(".c"))
+
+    assert build("a.c", "b.c", "both.h") == ["a.c", "b.c"]
+    assert build() == []
+    assert build("b.c") == ["b.c"]
+    (library,) = (tmp_path / "out").iterdir()
+    assert b"a_3" in library.read_bytes() and b"b_1" in library.read_bytes()
+    assert build("both.h") == ["a.c", "b.c"]
+
+
 def test_who_cannot_compile_is_told_what_is_missing(tmp_path: Path) -> None:
     def build(compiler: str) -> str:
         """Return what a build prints, which ends before anything is written."""
