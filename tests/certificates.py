@@ -145,7 +145,7 @@ class Tls:
 
     def context(self) -> ssl.SSLContext:
         """Return a new context for a client: one that gRPC has used offers HTTP/2."""
-        context = ssl.create_default_context(cafile=self.authority and self.authority.cert)
+        context = ssl.create_default_context(cafile=self.authority.cert if self.authority else None)
         if self.authority is None:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE

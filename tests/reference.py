@@ -155,7 +155,7 @@ class RunningEtcd:
         )
 
     def stop(self) -> None:
-        """End it by SIGTERM, also if it is paused. A member of ours that does not end fails the test."""
+        """End it by SIGTERM, also if it is paused. A forked member of ours that does not end fails the test."""
         self._stop_proxy()
         if self.process.poll() is not None:
             return

@@ -22,10 +22,8 @@ from tests.compat.test_discovery_tls_real import (
     running_proxy,
     running_service,
     start_member,
-    wait_for,
 )
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
 from tests.reference import reference_binary
 
 
@@ -104,7 +102,7 @@ def test_a_member_founds_its_cluster_through_a_proxy(service: Service, tmp_path:
 
     async def scenario() -> None:
         async with running_proxy(None) as proxy:
-            process, log = start_member(
+            member = start_member(
                 tmp_path,
                 {"SSL_CERT_FILE": str(service.authority.cert)},
                 f"--discovery={url}",
@@ -112,12 +110,12 @@ def test_a_member_founds_its_cluster_through_a_proxy(service: Service, tmp_path:
                 binary=binary,
             )
             try:
-                await asyncio.to_thread(wait_for, log, READY, process)
+                await asyncio.to_thread(member.wait_logged, READY)
             finally:
-                process.terminate()
-                await asyncio.to_thread(process.wait, PATIENCE_SECONDS)
+                await asyncio.to_thread(member.stop)
             shown = proxy.url.replace("p%20w", "(hidden)") if whose == "ours" else proxy.url  # Go logs the password
-            assert [entry["proxy-url"] for entry in said(log, "running proxy with discovery")] == [shown]
+            lines = said(member.log_path, "running proxy with discovery")
+            assert [entry["proxy-url"] for entry in lines] == [shown]
             assert set(proxy.asked) == {f"CONNECT 127.0.0.1:{service.etcd.port} HTTP/1.1"}
 
     asyncio.run(scenario())

@@ -192,11 +192,11 @@ def test_a_service_that_nobody_vouches_for_is_not_believed(v2_service: Service, 
 # ---- whole members
 
 
-def start_member(folder: Path, extra: dict[str, str], *flags: str) -> RunningEtcd:
+def start_member(folder: Path, extra: dict[str, str], *flags: str, binary: Path | None = None) -> RunningEtcd:
     """It is not forked: the variables of the test, which may name a proxy, must not reach it."""
-    ours = ours_binary("etcd")
+    binary = binary or ours_binary("etcd")
     return start_reference_etcd(
-        folder, name="m", binary=ours, initial_cluster="", flags=flags, environment=extra, wait=False, is_forked=False
+        folder, name="m", binary=binary, initial_cluster="", flags=flags, environment=extra, wait=False, is_forked=False
     )
 
 
