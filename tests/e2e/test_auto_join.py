@@ -268,6 +268,47 @@ def test_a_volume_that_returns_too_late_fails_the_start_and_names_the_way_out(tm
         late.wait_for_log(f"the data in {late.data_dir} is outdated")
 
 
+@pytest.mark.parametrize("others_have_data", [False, True])
+def test_a_volume_that_is_mounted_while_the_member_waits_is_left_as_it_is(tmp_path, others_have_data):
+    with Site(tmp_path) as site:
+        late, *others = site.machines[:3]
+        ids = site.found()
+        for machine in site.machines[:3]:
+            machine.running.kill()
+        missing = [late] if others_have_data else [late, *others]
+        volumes = [machine.data_dir.rename(tmp_path / f"volume-{machine.name}") for machine in missing]
+        late.start()
+        late.wait_for_log("auto-join: waiting")
+
+        late.data_dir.rename(tmp_path / "hidden")
+        volumes[0].rename(late.data_dir)
+        for machine in others:
+            machine.start()
+
+        assert late.running.process.wait(PATIENCE_SECONDS) == 1
+        late.wait_for_log("has changed while the member waited")
+        for machine, volume in zip(missing[1:], volumes[1:], strict=True):
+            machine.wipe()
+            volume.rename(machine.data_dir)
+            machine.start()
+        late.start()
+        assert site.wait_for_voters(3) == ids
+
+
+def test_one_name_that_agrees_does_not_lead_into_a_cluster_of_go(tmp_path):
+    with Site(tmp_path, listed=1) as site:
+        production, staging = site.machines[:2]
+        production.binary, production.flags = go_etcd("3.7.4") / "etcd", ["--initial-cluster-token=production"]
+        production.start()
+        site.wait_for_voters(1)
+        site.listed = 3
+
+        staging.start()
+
+        staging.wait_for_log("the cluster that answers lacks m3")
+        assert list(site.wait_for_voters(1)) == ["m1"]
+
+
 def test_a_member_without_auto_join_shows_its_token(tmp_path):
     with Site(tmp_path, listed=1) as site:
         production, staging = site.machines[:2]

@@ -17,8 +17,9 @@ Rules
   * An id is never used with two disks. A founding id needs a ticket (tickets.py); any other id must come from the
     response to this process's own request. An unused learner of an earlier attempt is removed like an old id.
   * One wrong URL must not lead into a foreign cluster: the members that answer must have their listed names, one
-    cluster id, and this member's token.
+    cluster id, and this member's token. If none shows a token, most listed members must be in that cluster.
   * The old id is removed only if its URL leads to this process, both from here and from the other members.
+  * A volume may be mounted while the member waits. So it looks for its ticket before it answers or changes anything.
   * No step is remembered. Each attempt begins with the cluster's current members, so a crash or a lost
     response in any step only costs time.
 
@@ -58,6 +59,10 @@ LISTEN_LOOKS: Final = 20
 Survey = Mapping[str, PeerReply]  # by peer URL
 
 
+class DiskChanged(Exception):
+    """The disk is no longer the empty one with which the member began to wait."""
+
+
 class Newcomer:
     """See the top of the file. `application` must be served on the peer port while `decide` runs."""
 
@@ -93,7 +98,7 @@ class Newcomer:
         self.application = build_waiting_app(self._describe, self.note_call)
 
     async def decide(self) -> Identity:
-        """Return the identity with which the member starts. Wait for as long as none is safe."""
+        """Return the identity with which the member starts. Wait for as long as none is safe. Raise DiskChanged."""
         log_info(self._log, "auto-join: no data; asking the members", members=sorted(self._identity.initial_cluster))
         identity = await repeat(self._attempt, self._log)
         self._ticket = ""
@@ -104,8 +109,12 @@ class Newcomer:
         self._store.save(Tickets(ticket))
         self._ticket, self._proposal = ticket, ""
 
+    def _check_disk(self) -> None:
+        if self._store.load().own != self._ticket:
+            raise DiskChanged
+
     def _describe(self) -> NoData | None:
-        if not self._ticket:
+        if not self._ticket or self._store.load().own != self._ticket:
             return None
         return NoData(
             name=self._name,
@@ -145,6 +154,7 @@ class Newcomer:
     async def _survey(self) -> Survey:
         urls = sorted({*self._urls, *(url for urls in self._identity.initial_cluster.values() for url in urls)})
         survey = dict(zip(urls, await asyncio.gather(*(ask_peer(url, self._ask) for url in urls)), strict=True))
+        self._check_disk()
         self._check_own_urls(survey)
         return survey
 
@@ -223,7 +233,9 @@ class Newcomer:
             await self._check_called(old)
         await self._check_version(helper)
         if not is_token_known:
+            self._check_most_belong(survey, cluster.members)
             log_warn(self._log, "cannot compare --initial-cluster-token: no member shows it; only the names agree")
+        self._check_disk()
         # From here on the founding id may be gone, even if a member that lags behind still lists it.
         self._renew_ticket()
         try:
@@ -236,6 +248,7 @@ class Newcomer:
             raise MustWait(f"the cluster did not change its members: {error.text}") from None
         # Again: without this member, the others may have raised the cluster's version.
         version = await self._check_version(helper)
+        self._check_disk()
         self._store.save(Tickets(self._ticket, version=version))
         log_info(self._log, "auto-join: starting as a learner", local_member_id=format_id(member_id))
         members = tuple(sorted(members, key=lambda member: member.id))
@@ -266,6 +279,18 @@ class Newcomer:
             if not isinstance(reply, NoReply) and reply.token not in (self._token, ""):
                 raise MustWait(f"the member at {url} has another --initial-cluster-token; correct the URL or the token")
         return any(view.token for view in views)
+
+    def _check_most_belong(self, survey: Survey, members: Sequence[Member]) -> None:
+        """Raise MustWait unless most of the other listed members are in the cluster: one name may agree by chance."""
+        known = {url for member in members for url in member.peer_urls}
+        known |= {url for url, reply in survey.items() if isinstance(reply, HasData)}
+        others = {name: urls for name, urls in self._identity.initial_cluster.items() if name != self._name}
+        missing = sorted(name for name, urls in others.items() if known.isdisjoint(urls))
+        if 2 * len(missing) >= len(others):
+            raise MustWait(
+                f"the cluster that answers lacks {', '.join(missing)}, and shows no sign of this "
+                "--initial-cluster-token; correct the token or --initial-cluster"
+            )
 
     async def _reach_quorum(self, views: Sequence[HasData]) -> tuple[Member, str, RemoteCluster]:
         """Return a voter that has a quorum, its client URL, and the current members."""

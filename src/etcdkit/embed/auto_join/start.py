@@ -10,7 +10,7 @@ from typing import Final
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.former_cluster import describe_members
 from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient, read_password
-from etcdkit.embed.auto_join.newcomer import Newcomer
+from etcdkit.embed.auto_join.newcomer import DiskChanged, Newcomer
 from etcdkit.embed.auto_join.promotion import wait_promoted
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
@@ -62,6 +62,11 @@ async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listen
     try:
         await listeners.listen_to_peers_early(muxes)
         return await newcomer.decide()
+    except DiskChanged:
+        raise StartError(
+            f"--auto-join: {config.member_path} has changed while the member waited, as when a volume is mounted late; "
+            "start the member again"
+        ) from None
     finally:
         listeners.pause_peers()
         for mux in muxes:
