@@ -117,6 +117,20 @@ def test_an_emptied_cluster_pushes_nothing_out(flags, server, tmp_path, capfd):
     assert restore(folder, "--revision=3") == {"key": "old2"}
 
 
+def test_a_look_into_an_incremental_archive_says_that_it_lacks_keys(server, tmp_path, capfd):
+    folder = tmp_path / "archives"
+    for pair in ("old=1", "new=2"):
+        put(server, pair)
+        save(server, folder, "--incremental")
+    full, incremental = (str(archive.path) for archive in list_archives(folder))
+
+    for words, warnings in ((["ls", full], 0), (["get", incremental, "new"], 1), (["diff", full, incremental], 1)):
+        run(["snapshot", *words])
+        assert capfd.readouterr().err.count("is incremental") == warnings
+    with pytest.raises(Exit, match="this is a folder"):
+        run(["snapshot", "get", str(folder), "old"])
+
+
 def test_the_service_saves_the_last_writes_and_makes_no_hasty_archive(server, start, tmp_path):
     folder = tmp_path / "archives"
     service = start(folder, "--incremental", "--every=1h", "--keep=1")

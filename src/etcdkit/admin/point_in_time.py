@@ -63,9 +63,15 @@ def check_is_whole(path: str) -> None:
     with suppress(OSError):
         if list_archives(Path(path)) and not os.path.exists(os.path.join(path, "member")):
             raise AdminError(f"{path} is a folder of archives: `etcdutl snapshot restore` needs --at or --revision")
+    if is_incremental(path):
+        raise AdminError("this archive has only what changed: restore its folder, with --at or --revision")
+
+
+def is_incremental(path: str) -> bool:
+    """Return False also if the file cannot be read: its next reader says why."""
     with suppress(StorageError), BoltReader(path) as reader:
-        if TIMES_BUCKET in reader.bucket_names():
-            raise AdminError("this archive has only what changed: restore its folder, with --at or --revision")
+        return TIMES_BUCKET in reader.bucket_names()
+    return False
 
 
 @contextmanager

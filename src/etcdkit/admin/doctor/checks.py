@@ -57,7 +57,11 @@ def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
     elif facts.has_hidden_voters:
         yield Finding(f"The cluster has its majority, but only {working}.", command if stuck else _reach_all(facts))
     elif facts.may_fail < 0:
-        command += "" if stuck else "; if their disks are lost, once and on one member: etcd --force-new-cluster"
+        command += (
+            ""
+            if stuck
+            else "; if their disks are lost, once and on one member, after copying its data: etcd --force-new-cluster"
+        )
         yield Finding(f"Only {working}, and the cluster needs {facts.quorum}.", command, True)
     elif facts.may_fail == 0:
         if facts.working_voters == len(facts.voters):

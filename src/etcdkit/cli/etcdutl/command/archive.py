@@ -19,6 +19,7 @@ from etcdkit.admin.archive.lineage import list_histories
 from etcdkit.admin.archive.overview import list_folder, list_gaps
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
 from etcdkit.admin.errors import AdminError
+from etcdkit.admin.point_in_time import is_incremental
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.key_text import safe_text
@@ -45,7 +46,7 @@ def run_verify(session: OfflineSession) -> None:
         try:
             summary = verify_archive(Path(name), check_hash=not session.flags.boolean("skip-hash-check"))
         except ArchiveDamaged as error:
-            print_error(safe_text(f"{name} is damaged: {error}") + "\n")
+            print_error(safe_text(f"{name} is {'damaged' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
             failures += 1
         else:
             print(json.dumps({"file": name, **asdict(summary)}) if is_json else _describe(name, summary))
@@ -81,7 +82,7 @@ def run_list(session: OfflineSession) -> None:
         _list_histories(session, Path(path))
         return
     with _reported(path):
-        entries = Contents(Path(path), session.flags.integer("revision")).entries(prefix)
+        entries = _open(path, session.flags.integer("revision")).entries(prefix)
     is_long = session.flags.boolean("long")
     for key, entry in entries.items():
         facts = f"{entry.mod_revision}\t{entry.version}\t{entry.value_bytes}\t{entry.lease:x}\t" if is_long else ""
@@ -102,7 +103,7 @@ def run_get(session: OfflineSession) -> None:
     _check_format(session, "simple")
     path, key = session.words[0], os.fsencode(session.words[1])
     with _reported(path):
-        values = Contents(Path(path), session.flags.integer("revision")).values({key})
+        values = _open(path, session.flags.integer("revision")).values({key})
     if key not in values:
         raise Exit(ERROR, f"{path} has no such key")
     if session.flags.boolean("raw"):
@@ -119,10 +120,10 @@ def run_diff(session: OfflineSession) -> None:
     old_path, new_path = session.words[:2]
     prefix = os.fsencode("".join(session.words[2:]))
     with _reported(old_path):
-        old = Contents(Path(old_path))
+        old = _open(old_path)
         before = {key: entry.digest for key, entry in old.entries(prefix).items()}
     with _reported(new_path):
-        new = Contents(Path(new_path))
+        new = _open(new_path)
         after = {key: entry.digest for key, entry in new.entries(prefix).items()}
     changed = sorted(key for key in {*before, *after} if before.get(key) != after.get(key))
     wants_values = session.flags.boolean("values")
@@ -133,6 +134,14 @@ def run_diff(session: OfflineSession) -> None:
         _write_line(sign + key)
         for line in _compare(old_values.get(key, b""), new_values.get(key, b"")):
             _write_line(b"    " + os.fsencode(line))
+
+
+def _open(path: str, revision: int = 0) -> Contents:
+    if os.path.isdir(path):
+        raise AdminError("this is a folder: name one archive; `etcdutl snapshot ls --long` shows their revisions")
+    if is_incremental(path):
+        print_error(safe_text(f"Warning: {path} is incremental: it lacks all keys that did not change in it") + "\n")
+    return Contents(Path(path), revision)
 
 
 def _compare(old: bytes, new: bytes) -> Iterator[str]:

@@ -22,7 +22,8 @@ ONE_MEMBER: Final = """\
 This directory is for a new cluster of ONE member, because --initial-cluster was not given. For a cluster of three, run
 the command on each of the three machines, with the same --initial-cluster and its own --name and URL:
   etcdutl snapshot restore {} --data-dir={} --name=infra0 --initial-advertise-peer-urls=http://10.0.0.1:2380 \\
-    --initial-cluster=infra0=http://10.0.0.1:2380,infra1=http://10.0.0.2:2380,infra2=http://10.0.0.3:2380
+    --initial-cluster=infra0=http://10.0.0.1:2380,infra1=http://10.0.0.2:2380,infra2=http://10.0.0.3:2380 \\
+    --initial-cluster-token=NEW_TOKEN --bump-revision=1000000000 --mark-compacted
 """
 
 
