@@ -52,9 +52,6 @@ class VirtualPeers:
     def add_peer(self, member_id: int, urls: Sequence[str]) -> None:
         self._known.add(member_id)
 
-    def add_remote(self, member_id: int, urls: Sequence[str]) -> None:
-        self._known.add(member_id)
-
     def update_peer(self, member_id: int, urls: Sequence[str]) -> None:
         """All members are found by their ids."""
 

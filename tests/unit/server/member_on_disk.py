@@ -72,10 +72,6 @@ class RecordingNetwork(PeerNetwork):
         self.told.append(("remove", member_id, ()))
         super().remove_peer(member_id)
 
-    def add_remote(self, member_id: int, urls: Sequence[str]) -> None:
-        self.told.append(("remote", member_id, tuple(urls)))
-        super().add_remote(member_id, urls)
-
 
 class MemberOnDisk(Server):
     """The shipped server, with what a test needs to look at its files and to drive it."""

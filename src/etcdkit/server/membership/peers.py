@@ -44,21 +44,24 @@ class Peers:
         self._on_removed = on_removed
         self._log = log
         self._known: dict[int, Sequence[str]] = {}
+        self._remotes: Sequence[Member] = ()
         # The peer URLs of a caller from another cluster. One is enough: callers dial again and again.
         self.foreign_calls: asyncio.Queue[Sequence[str]] = asyncio.Queue(maxsize=1)
         self.network = connect(self)
         self.newer = NewerMembers(membership, member_id, self.network.server_version)
 
     def start(self, remotes: Sequence[Member]) -> None:
-        """Add the members to the transport, and `remotes`: members that our log does not contain yet."""
-        for remote in remotes:
-            if remote.id != self._member_id:
-                self.network.add_remote(remote.id, remote.peer_urls)
+        """Add the members to the transport, and `remotes`: members that our log does not contain yet.
+
+        They get streams, too. With single posts, the first append would wait behind a heartbeat for each read.
+        """
+        self._remotes = remotes
         self.sync()
 
     def sync(self) -> None:
         """Make the transport's peers equal to the cluster membership."""
-        members = self._membership.get_members()
+        remotes = [remote for remote in self._remotes if not self._membership.is_removed(remote.id)]
+        members = [*remotes, *self._membership.get_members()]
         wanted = {member.id: member.peer_urls for member in members if member.id != self._member_id}
         for member_id in sorted(self._known.keys() - wanted.keys()):
             self.network.remove_peer(member_id)

@@ -57,16 +57,17 @@ def test_the_transport_has_the_members_of_the_cluster_as_peers(tmp_path: Path) -
     run(scenario())
 
 
-def test_members_of_the_joined_cluster_are_remotes_until_the_log_has_them(tmp_path: Path) -> None:
+def test_members_of_the_joined_cluster_are_peers_before_the_log_has_them(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_leading(tmp_path) as member:
             own = member.membership.get_members()[0]
-            member.peers.start([own, SECOND])
-            assert member.network.told == [("remote", SECOND.id, SECOND.peer_urls)]
-            assert member.network.knows(SECOND.id) and member.network.peer_ids() == []
+            member.peers.start([own, SECOND, THIRD])
+            assert member.network.peer_ids() == [SECOND.id, THIRD.id]
 
             await change(member, add_change(SECOND))
-            assert member.network.peer_ids() == [SECOND.id]
+            assert member.network.peer_ids() == [SECOND.id, THIRD.id]
+            await change(member, remove_change(SECOND.id))
+            assert member.network.peer_ids() == [THIRD.id]
 
     run(scenario())
 
