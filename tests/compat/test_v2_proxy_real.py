@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import json
 import re
+import socket
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -126,6 +127,16 @@ def test_a_member_that_comes_too_late_is_a_proxy(member: RunningEtcd, tmp_path: 
         flag = f"--discovery={member.client_url}/v2/keys/token"
         port = start_proxy(stack, ours_binary("etcd"), tmp_path / "late", flag)
         assert ask(port, "GET /v2/machines").body == member.client_url
+
+
+def test_it_stops_without_a_traceback_while_a_client_waits(member: RunningEtcd, tmp_path: Path) -> None:
+    with socket.socket() as client, ExitStack() as stack:
+        flags = "--proxy=on", f"--initial-cluster=m={member.peer_url}"
+        client.connect(("127.0.0.1", start_proxy(stack, ours_binary("etcd"), tmp_path / "p", *flags)))
+        client.sendall(b"GET /v2/keys/never?wait=true HTTP/1.1\r\nHost: p\r\n\r\n")
+        assert client.recv(12) == b"HTTP/1.1 200"
+
+    assert "Traceback" not in (tmp_path / "p" / "proxy.log").read_text()
 
 
 def test_a_member_behind_it_dies(program: Path, tmp_path: Path) -> None:

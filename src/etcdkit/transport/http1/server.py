@@ -431,7 +431,11 @@ class GuardedHttp(HttpToolsProtocol):
                 message = {**message, "body": b""}
             await send(message)
 
-        await self._server.app(scope, receive, send_on)
+        try:
+            await self._server.app(scope, receive, send_on)
+        except asyncio.CancelledError:
+            if not self.transport.is_closing():  # Else the program ends, and uvicorn would log a traceback.
+                raise
 
     def on_response_complete(self) -> None:
         self._out.flush()
