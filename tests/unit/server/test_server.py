@@ -115,11 +115,15 @@ def test_ticks_and_slow_tasks_come_by_themselves(tmp_path: Path) -> None:
 
 
 def test_an_exception_of_the_listener_ends_the_member_and_the_first_reason_is_kept(tmp_path: Path) -> None:
+    has_started = asyncio.Event()
+
     def broken(now: float) -> None:
-        raise InvariantError("broken")
+        if has_started.is_set():
+            raise InvariantError("broken")
 
     async def scenario() -> None:
         async with running_server(tmp_path, adapt=lambda listener: replace(listener, tick=broken)) as (server, _):
+            has_started.set()
             error = await asyncio.shield(server.fatal)
             server.on_failure(RuntimeError("later"))
 
