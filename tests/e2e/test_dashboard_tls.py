@@ -12,7 +12,7 @@ import pytest
 from tests.compat.test_tls_cluster_real import wait_printed
 from tests.e2e.test_dashboard import lent
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import clean_environment
 from tests.reference_cluster import start_reference_cluster
 
@@ -20,7 +20,18 @@ pytestmark = pytest.mark.needs("curl")
 
 
 def ask(address: str, secret: str, *options: str) -> Any:
-    """Return the answer to `overview`, as curl gets it."""
+    """Return the answer to `overview` once it has all members: on a busy machine, one may miss its two seconds."""
+
+    def whole() -> Any:
+        overview = ask_once(address, secret, *options)
+        return (
+            all(each.get("version") and "puts" in each.get("numbers", ()) for each in overview["members"]) and overview
+        )
+
+    return wait_until(whole, "all members have answered")
+
+
+def ask_once(address: str, secret: str, *options: str) -> Any:
     command = ["curl", "-sS", "-f", *options, "-H", f"X-Etcd-Dashboard: {secret}", "-d", "{}", f"{address}api/overview"]
     done = subprocess.run(
         command, capture_output=True, env=clean_environment(), timeout=PATIENCE_SECONDS, check=False, text=True
