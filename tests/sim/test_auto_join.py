@@ -73,6 +73,10 @@ def test_a_planted_bug_is_found(name, monkeypatch):
     assert find_fault_without_a_bug(seed) == ""
 
 
-@pytest.mark.parametrize("seed", [4449, 4949], ids=["a name is published late", "only an empty learner keeps its disk"])
+@pytest.mark.parametrize(
+    "seed",
+    [4449, 4949, 12769],
+    ids=["a name is published late", "only an empty learner keeps its disk", "all disks are lost after a vote"],
+)
 def test_a_right_run_is_not_reported_as_a_fault(seed):
     assert run_seed(seed).fault == ""

@@ -75,6 +75,10 @@ class SharedHistory:
             return
         self._note_vote(message.from_, message.term, message.to)
 
+    def forget_votes(self) -> None:
+        """All disks were lost before there was a leader. The next cluster has the same member ids, and votes anew."""
+        self._votes.clear()
+
     def _note_vote(self, member: int, term: int, candidate: int) -> None:
         known = self._votes.setdefault((member, term), candidate)
         if known != candidate:
