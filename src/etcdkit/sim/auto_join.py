@@ -193,7 +193,7 @@ class AutoJoinCluster(SimulatedCluster):
             self.trace.names[member_id] = 100 * (self.trace.counts["files"] + 1) + machine.number
         if self._first_machines.setdefault(disk.cluster_id, machine).is_neighbour != machine.is_neighbour:
             raise InvariantError(f"machine {machine.number} joins a foreign cluster")
-        # A founding before the first election leaves only votes behind, so the clients' history serves the next one, too.
+        # A founding without a leader leaves only votes behind, so the clients' history serves the next one, too.
         history = SharedHistory() if self._allows_second_cluster else self.history
         if disk.cluster_id not in self._histories:
             self._histories[disk.cluster_id] = history
