@@ -92,13 +92,15 @@ class Site:
     def wait_for_voters(self, count, *, without=0):
         """Return the ids by name, once there are so many started voters, and no other members."""
 
+        members = []
+
         def find():
             with self.client() as client:
-                members = client.cluster.member_list().members
+                members[:] = client.cluster.member_list().members
             voters = {each.name: each.ID for each in members if each.clientURLs and not each.isLearner}
             return len(members) == len(voters) == count and without not in voters.values() and voters
 
-        return retry(find)
+        return retry(find, lambda: f"{count} voters, not {members}")
 
     def replace_disk(self, machine):
         old = self.wait_for_voters(3)[machine.name]
@@ -348,6 +350,7 @@ def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
             ids = site.wait_for_voters(3, without=ids["m1"])
             site.see_handover(ours, ids["m1"])
         assert '"reason":"--avoid-leadership"' in ours.log and PASSWORD not in ours.log
+        assert "dropping legacy v2 WAL request" not in site.machines[1].log
 
 
 def test_the_user_may_be_the_name_in_a_certificate(tmp_path):

@@ -32,6 +32,8 @@ class MembershipPublisher:
         self._v2store = v2store
 
     async def publish_attributes(self, member: Member) -> None:
+        if self._settings.behavior.publishes_by_v2:
+            await self._service.wait_linearizable()  # a member that has just joined does not know the others yet
         if await self._may_use_v2():
             await self._service.propose_v2_put(attributes_path(member.id), member.attributes_json())
             return

@@ -149,3 +149,23 @@ def test_attributes_and_version_are_proposed_as_the_other_member_takes_them(tmp_
             assert (myself.name, myself.client_urls, member.membership.version) == ("n", ("u",), "3.5.0")
 
     run(scenario())
+
+
+def test_a_member_catches_up_before_it_chooses_the_form_of_its_attributes(tmp_path, monkeypatch):
+    """One that has just joined knows the leader before it knows any member."""
+
+    async def scenario():
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            member.peers.newer._version_of = {member.member_id: "", OTHER.id: "3.7.4"}.get
+
+            async def catch_up(service):
+                member.membership.add_member(OTHER, mirror=False)
+
+            monkeypatch.setattr(type(member.service), "wait_linearizable", catch_up)
+            publisher = MembershipPublisher(member.service, member.peers.newer, member.settings, member.state.v2store)
+            await publisher.publish_attributes(Member(id=member.member_id, peer_urls=(), name="n", client_urls=("u",)))
+
+            assert member.state.applier.applied_kind == kinds.CLUSTER_MEMBER_ATTR_SET
+
+    run(scenario())
