@@ -6,8 +6,12 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from etcdkit import Client
+import pytest
+
+from etcdkit import Client, EtcdError
 from etcdkit.client.rpc import RpcClient, method
+from etcdkit.client.rpc.client import Login
+from etcdkit.client.rpc.retry import TOKENS_MAX
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.auth_matrix import CHEAP
 from tests.e2e.followers import Follower
@@ -49,6 +53,33 @@ def test_commands_renew_their_tokens(tmp_path: Path) -> None:
                 assert watch.wait_lines(3) == ["PUT", "k", "v"]
             thread.wait_seen(["v"])
             assert set(renewing.wait_lines(3)) == {f"lease {lease:016x} keepalived with TTL({LEASE_SECONDS})"}
+
+
+def test_a_token_is_renewed_for_the_calls_that_3_5_refuses_with_another_text(tmp_path: Path) -> None:
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
+        with RpcClient([member.endpoint]) as client:
+            enable_authentication(client)
+        with RpcClient([member.endpoint], user=b"root", password=b"pw", login=Login(b"expired.1")) as client:
+            assert client.call(method.MAINTENANCE_HASH_KV, rpc.HashKVRequest(), PATIENCE_SECONDS).hash
+
+
+def test_a_stream_is_opened_again_if_its_new_token_is_refused(tmp_path: Path, monkeypatch) -> None:
+    """Go's 3.5 refuses a token that another member has just given, until it has applied that login."""
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
+        with RpcClient([member.endpoint]) as client:
+            enable_authentication(client)
+        with RpcClient([member.endpoint], user=b"root", password=b"pw") as client:
+            log_in = client.authenticate
+
+            def authenticate(timeout):
+                client._login.token = unknown.pop() if unknown else log_in(timeout) or client._login.token
+
+            monkeypatch.setattr(client, "authenticate", authenticate)
+            unknown = [b"unknown.1"] * (TOKENS_MAX - 1)
+            assert sum(len(part.blob) for part in client.maintenance.snapshot()) > 0
+            unknown = [b"unknown.1"] * TOKENS_MAX
+            with pytest.raises(EtcdError, match="auth: invalid auth token"):
+                list(client.maintenance.snapshot())
 
 
 def enable_authentication(client: RpcClient) -> None:

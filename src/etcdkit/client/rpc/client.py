@@ -209,7 +209,8 @@ class RpcClient:
     ) -> Generator[bytes, None]:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
         until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
-        for attempts in range(1, len(self.endpoints) + 1):
+        attempts = refusals = 0
+        while True:
             stream = None
             has_begun = False
             try:
@@ -222,7 +223,13 @@ class RpcClient:
                     yield message
                 return
             except EtcdError as error:
-                if has_begun or attempts == len(self.endpoints) or not self._may_retry(error, True, attempts, deadline):
+                if self._user and retry.is_stale_token(error):  # Go's members may not know a new token yet
+                    refusals += 1
+                    may_retry = refusals < retry.TOKENS_MAX
+                else:
+                    attempts += 1
+                    may_retry = attempts < len(self.endpoints) and self._may_retry(error, True, attempts, deadline)
+                if has_begun or not may_retry:
                     raise errors.client_error(error) from None
                 self.note_lost(stream, path, error)
             finally:

@@ -122,7 +122,9 @@ def is_from_learner(error: EtcdError) -> bool:
 def is_stale_token(error: EtcdError) -> bool:
     """Return whether the call may succeed with a new token."""
     # "user name is empty": authentication was enabled after the client's last request for a token.
-    return error.text in (InvalidAuthToken.text, AuthOldRevision.text, UserEmpty.text)
+    # The Maintenance service of 3.5 begins these texts with "auth:".
+    text = error.text.replace("auth:", "etcdserver:", 1)
+    return text in (InvalidAuthToken.text, AuthOldRevision.text, UserEmpty.text)
 
 
 def pause_seconds(*, attempts: int, endpoints: int, chance: float) -> float:
