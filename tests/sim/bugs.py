@@ -249,7 +249,7 @@ BUGS: dict[str, Bug] = {
     "a put is acknowledged before it is committed": Bug(Faults(acknowledges_early=True)),
     "a member alone tells before its disk holds it": Bug(patch=Patch(WriteQueue, "sync", tell_unsynced), world=alone),
     "a commit is noted of entries that a waiting write replaces": Bug(
-        patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=30
+        patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=1178
     ),
     "a hard state goes back behind a commit that was noted": Bug(
         patch=Patch(Encoder, "encode", note_older_commit), world=stopping

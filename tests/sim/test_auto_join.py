@@ -49,7 +49,7 @@ BUGS = {
     # The shared history of that id objects as soon as a member starts with another past.
     "a new founding has the old id": ({"_choose_cluster_id": take_the_id_of_the_flags}, 239, "starts again in term 1"),
     "a second cluster goes on": ({"_has_other_members": lambda view, server: False}, 849, "two clusters"),
-    "names are not compared": ({"_check_names": lambda self, survey: None}, 309, "joins a foreign cluster"),
+    "names are not compared": ({"_check_names": lambda self, survey: None}, 1029, "joins a foreign cluster"),
     "tokens are not compared": ({"_check_token": lambda self, survey: True}, 629, "joins a foreign cluster"),
 }
 

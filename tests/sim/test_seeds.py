@@ -59,12 +59,12 @@ def test_seeds_differ() -> None:
 
 def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
     """As in etcd. Such a run is counted, and is no fault."""
-    hasty = replace(
-        changing(6), troubles=(MEMBERS,), trouble_seconds=0.05, delay_seconds=0.03, chaos_seconds=3.0, clients=1
-    )
-    outcome = run_seed(6, settings=hasty)
+    hasty = {"troubles": (MEMBERS,), "trouble_seconds": 0.05, "delay_seconds": 0.03, "chaos_seconds": 3.0, "clients": 1}
+    outcomes = (run_seed(seed, settings=replace(changing(seed), **hasty)) for seed in range(300))
 
-    assert (outcome.fault, outcome.counts["stranded"]) == ("", 1)
+    outcome = next(each for each in outcomes if each.fault or "stranded" in each.counts)
+
+    assert (outcome.fault, outcome.counts.get("stranded")) == ("", 1)
 
 
 def test_a_new_member_that_a_slow_leader_does_not_know_yet_is_no_stranger() -> None:
