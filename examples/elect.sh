@@ -26,6 +26,7 @@ lead() {
 }
 
 trap 'curl -s -o /dev/null -X DELETE "$leader?prevValue=$me"' EXIT
+trap 'exit 130' INT # Without it, bash misses a Ctrl-C that comes just as a command ends.
 
 while :; do
     renewed=$SECONDS

@@ -21,6 +21,7 @@ heartbeat() {
 
 # At a normal end the service leaves at once.
 trap 'curl -s -o /dev/null -G -X DELETE "$node" --data-urlencode "prevValue=$address"' EXIT
+trap 'exit 130' INT # Without it, bash misses a Ctrl-C that comes just as a command ends.
 
 while :; do
     heartbeat || register
