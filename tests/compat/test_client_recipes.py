@@ -890,8 +890,10 @@ def test_a_call_has_its_own_timeout(mortal):
             client.read_all,
             client.maintenance.status,
         ):
-            with pytest.raises(Unreachable):
+            with pytest.raises((Unreachable, Conflict)) as caught:
                 await done(call(timeout=0.01))
+            # On a busy machine, the time of a transaction may be over before its first request.
+            assert isinstance(caught.value, Unreachable) or "before anything was written" in str(caught.value)
         mortal.resume()
         await done(client.close())
 
