@@ -55,31 +55,36 @@ def test_commands_renew_their_tokens(tmp_path: Path) -> None:
             assert set(renewing.wait_lines(3)) == {f"lease {lease:016x} keepalived with TTL({LEASE_SECONDS})"}
 
 
-def test_a_token_is_renewed_for_the_calls_that_3_5_refuses_with_another_text(tmp_path: Path) -> None:
+@pytest.fixture
+def endpoint_with_password(tmp_path):
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
         with RpcClient([member.endpoint]) as client:
             enable_authentication(client)
-        with RpcClient([member.endpoint], user=b"root", password=b"pw", login=Login(b"expired.1")) as client:
-            assert client.call(method.MAINTENANCE_HASH_KV, rpc.HashKVRequest(), PATIENCE_SECONDS).hash
+        yield member.endpoint
 
 
-def test_a_stream_is_opened_again_if_its_new_token_is_refused(tmp_path: Path, monkeypatch) -> None:
-    """Go's 3.5 refuses a token that another member has just given, until it has applied that login."""
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=CHEAP) as member:
-        with RpcClient([member.endpoint]) as client:
-            enable_authentication(client)
-        with RpcClient([member.endpoint], user=b"root", password=b"pw") as client:
-            log_in = client.authenticate
+def test_a_token_is_renewed_for_the_calls_that_3_5_refuses_with_another_text(endpoint_with_password):
+    with RpcClient([endpoint_with_password], user=b"root", password=b"pw", login=Login(b"expired.1")) as client:
+        assert client.call(method.MAINTENANCE_HASH_KV, rpc.HashKVRequest(), PATIENCE_SECONDS).hash
 
-            def authenticate(timeout):
-                client._login.token = unknown.pop() if unknown else log_in(timeout) or client._login.token
 
-            monkeypatch.setattr(client, "authenticate", authenticate)
-            unknown = [b"unknown.1"] * (TOKENS_MAX - 1)
-            assert sum(len(part.blob) for part in client.maintenance.snapshot()) > 0
-            unknown = [b"unknown.1"] * TOKENS_MAX
-            with pytest.raises(EtcdError, match="auth: invalid auth token"):
-                list(client.maintenance.snapshot())
+def test_a_stream_is_opened_again_if_its_new_token_is_refused(endpoint_with_password, monkeypatch):
+    """Go's 3.5 can refuse a token that another member has just given."""
+    with RpcClient([endpoint_with_password], user=b"root", password=b"pw") as client:
+        log_in = client.authenticate
+
+        def authenticate(timeout):
+            if unknown:
+                client._login.token = unknown.pop()
+            else:
+                log_in(timeout)
+
+        monkeypatch.setattr(client, "authenticate", authenticate)
+        unknown = [b"unknown.1"] * (TOKENS_MAX - 1)
+        assert sum(len(part.blob) for part in client.maintenance.snapshot()) > 0
+        unknown = [b"unknown.1"] * TOKENS_MAX
+        with pytest.raises(EtcdError, match="auth: invalid auth token"):
+            list(client.maintenance.snapshot())
 
 
 def enable_authentication(client: RpcClient) -> None:
