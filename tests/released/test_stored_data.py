@@ -24,6 +24,7 @@ STORED = {
         *("histories:1", "histories:2", "3.6.etcd", "3.6.db", "3.7.etcd", "3.7.db", "auto-join"),
     ),
 }
+STORED["etcdkit-0.3.0"] = STORED["etcdkit-0.2.0"]
 SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
