@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 
+from etcdkit.base import system
+
 
 def open_private(path: str, flags: int) -> int:
     """An `opener` for `open`: only the owner may read a file that it creates."""
@@ -14,6 +16,6 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
     """fsync a directory, which makes the names in it durable. Raise OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        os.fsync(descriptor)
+        system.fsync(descriptor)
     finally:
         os.close(descriptor)

@@ -9,6 +9,7 @@ import logging
 import os
 import sys
 
+from etcdkit.base import system
 from etcdkit.base.log import Duration, log_info
 from etcdkit.base.passwords import hide_url_password
 from etcdkit.base.version import GIT_SHA, RELEASE
@@ -32,7 +33,7 @@ def log_starting(log: logging.Logger, config: Config, *, member_initialized: boo
         python_version=sys.version.split()[0],
         python_os=sys.platform,
         python_arch=os.uname().machine,
-        max_cpu_set=len(os.sched_getaffinity(0)),
+        max_cpu_set=system.count_usable_cores(),
         max_cpu_available=os.cpu_count(),
         member_initialized=member_initialized,
         **_own_settings(config),

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
+from etcdkit.base import system
 from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
@@ -29,9 +29,7 @@ async def dial(target: SrvTarget, factory: Callable[[], ProtocolT], *, seconds_m
     """Return the protocol that `factory` made, connected over TCP. Raise DialFailed."""
     transport, protocol = await _wait_dial(connect_tcp(factory, target.host, target.port), target, seconds_max)
     sock = transport.get_extra_info("socket")
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_SECONDS)
+    system.set_keepalive(sock, KEEPALIVE_SECONDS)
     return protocol
 
 

@@ -26,6 +26,7 @@ import socket
 import stat
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.transport.acceptor import Acceptor, Factory
 from etcdkit.transport.dial.lookup import find_places
 
@@ -144,9 +145,7 @@ class Listener:
             if family == socket.AF_INET6:
                 sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if self._is_everywhere else 1)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, TCP_KEEPALIVE_SECONDS)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, TCP_KEEPALIVE_SECONDS)
+            system.set_keepalive(sock, TCP_KEEPALIVE_SECONDS)
             sock.bind(address)
             sock.listen(self._backlog)
         except OSError:

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from etcdkit.base import system
 from etcdkit.storage.bolt.reader import BoltReader, Item
 
 PART_SUFFIX: Final = ".part"
@@ -100,4 +101,4 @@ def append_digest(path: Path) -> None:
         file.seek(0, os.SEEK_END)
         file.write(digest)
         file.flush()
-        os.fsync(file.fileno())
+        system.fsync(file.fileno())

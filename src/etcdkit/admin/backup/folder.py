@@ -38,6 +38,7 @@ from etcdkit.admin.archive.lineage import (
 )
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.errors import AdminError, FileError, file_errors
+from etcdkit.base import system
 from etcdkit.base.files import open_private
 
 # Archives contain all keys and the password hashes of all users.
@@ -101,9 +102,9 @@ class BackupFolder:
             replace_text(self.path / INDEX_NAME, format_index(histories))
             if is_marked:
                 pending_mark(archive.path).touch(FILE_MODE)
-            os.fsync(self._descriptor)
+            system.fsync(self._descriptor)
             os.rename(part, archive.path)
-            os.fsync(self._descriptor)
+            system.fsync(self._descriptor)
         return archive
 
     def remove_outdated(self, retention: Retention, log: AdminLog) -> None:
@@ -125,7 +126,7 @@ def replace_text(path: Path, text: str, mode: int = FILE_MODE) -> None:
         with open(part, "w", opener=open_private) as file:
             file.write(text)
             file.flush()
-            os.fsync(file.fileno())
+            system.fsync(file.fileno())
         if mode != FILE_MODE:
             part.chmod(mode)
         os.replace(part, path)

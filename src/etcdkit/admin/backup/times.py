@@ -7,13 +7,13 @@ meanwhile, they are other revisions with the same numbers; the fingerprint shows
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from etcdkit.admin.backup.folder import replace_text
+from etcdkit.base import system
 from etcdkit.base.files import open_private
 from etcdkit.storage.bolt.reader import Item
 
@@ -43,7 +43,7 @@ class Times:
         with open(self._path, "a", opener=open_private) as file:
             file.write(self._line(time_ms))
             file.flush()
-            os.fsync(file.fileno())
+            system.fsync(file.fileno())
 
     def compare(self, revision: int, fingerprint: int) -> None:
         """The follower has come to a revision: forget its times of the last run, unless the keys are the same."""

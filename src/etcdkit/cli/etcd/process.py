@@ -19,13 +19,15 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base import system
+
 NAME: Final = b"etcd"
 STDERR: Final = 2
 EXIT_QUIT: Final = 2
 # By default each of them ends a process. The watchdog takes SIGALRM over later.
 IGNORED_SIGNALS: Final = (
     signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM, signal.SIGVTALRM, signal.SIGPROF, signal.SIGXCPU, signal.SIGIO,
-    signal.SIGPWR, *range(signal.SIGRTMIN, signal.SIGRTMAX + 1),
+    *system.list_linux_signals(),
 )  # fmt: skip
 # Of arg_start in /proc/self/stat, counted from the field after the process's name; arg_end follows. See proc(5).
 ARGUMENTS_FIELD: Final = 45

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import resource
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -21,6 +20,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Final, NamedTuple
 
+from etcdkit.base import system
 from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_SECONDS_MIN, Pauses
 
 # A pause can begin right after a check, so it is measured too short by this time at most.
@@ -47,7 +47,7 @@ class ThreadUsage(NamedTuple):
 
 
 def read_usage() -> ThreadUsage:
-    return ThreadUsage(time.monotonic(), time.thread_time(), resource.getrusage(resource.RUSAGE_THREAD).ru_majflt)
+    return ThreadUsage(time.monotonic(), time.thread_time(), system.count_major_faults())
 
 
 class Watchdog:

@@ -14,11 +14,11 @@ Rules
 from __future__ import annotations
 
 import json
-import os
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base import system
 from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
 
@@ -72,7 +72,7 @@ class TicketFile:
         with temporary.open("w") as file:
             json.dump(record, file)
             file.flush()
-            os.fsync(file.fileno())
+            system.fsync(file.fileno())
         temporary.replace(self._path)
         sync_directory(folder)
         sync_directory(folder.parent)

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from random import random
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
@@ -78,7 +79,7 @@ class _Member:
             sock = session.transport.get_extra_info("socket")
             if sock is not None and sock.family != socket.AF_UNIX:
                 # If data was sent to a member whose machine vanished, the connection is closed after this time.
-                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, self._timeout_ms)
+                system.set_user_timeout(sock, self._timeout_ms)
 
 
 class MemberChannels:

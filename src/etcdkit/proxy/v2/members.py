@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.base import system
 from etcdkit.base.files import open_private
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.settings.errors import StartError
@@ -84,7 +85,7 @@ class KnownMembers:
             with open(temporary, "wb", opener=open_private) as file:
                 file.write(body)
                 file.flush()
-                os.fsync(file.fileno())
+                system.fsync(file.fileno())
             os.replace(temporary, self._path)
         except OSError as error:
             log_warn(self._log, "proxy failed to write cluster file", error=str(error))

@@ -9,11 +9,11 @@ Names, kinds and labels are exactly etcd's, because dashboards and alerts use th
 
 from __future__ import annotations
 
-import os
 import resource
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from etcdkit.base import system
 from etcdkit.base.ids import format_id
 from etcdkit.server.metrics import readers
 from etcdkit.server.metrics.histogram import Histogram
@@ -173,7 +173,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("grpc_server_handling_seconds", "histogram", "Time to serve a call.", lambda s: s.metrics.grpc_handling_seconds, GRPC_LABELS),
     # Process
     Family("os_fd_limit", "gauge", "Descriptors that may be open.", lambda s: readers.soft_limit(resource.RLIMIT_NOFILE)),
-    Family("os_fd_used", "gauge", "Descriptors that are open.", lambda s: len(os.listdir("/proc/self/fd"))),
+    Family("os_fd_used", "gauge", "Descriptors that are open.", lambda s: system.count_open_files()),
     Family("process_virtual_memory_max_bytes", "gauge", "Address space that may be used.", lambda s: readers.soft_limit(resource.RLIMIT_AS)),
     # The values of these come from the ProcessCollector of prometheus_client.
     Family("process_cpu_seconds_total", "counter", "Time of processors used.", lambda s: None),

@@ -10,19 +10,15 @@ from __future__ import annotations
 
 import fcntl
 import os
-import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal.names import list_segments
-
-# A read lock on a whole file, which a member's own lock excludes. See storage/wal/files.py.
-_READ_LOCK: Final = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)
 
 
 class DataDir:
@@ -75,7 +71,7 @@ def _lock(path: Path, data_dir: Path) -> int:
         raise StorageError(f"cannot open {path}: {error}") from error
     try:
         fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, _READ_LOCK)
+        system.take_ofd_lock(descriptor, is_shared=True)
     except OSError as error:
         os.close(descriptor)
         raise StorageError(f"{data_dir} is in use by a running member ({path} is locked): stop it first") from error

@@ -19,6 +19,7 @@ import shutil
 from pathlib import Path
 from typing import NamedTuple
 
+from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Entry
@@ -103,7 +104,7 @@ def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int
     for path in temporary.iterdir():
         path.chmod(files.FILE_MODE)
         with path.open("rb") as file:
-            os.fsync(file.fileno())
+            system.fsync(file.fileno())
     files.sync_directory(os.fspath(temporary))
     temporary.rename(target)
     files.sync_directory(os.fspath(target.parent))

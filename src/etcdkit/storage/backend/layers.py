@@ -13,13 +13,13 @@ When to freeze and commit is decided in `committer`.
 
 from __future__ import annotations
 
-import resource
 import time
 from collections.abc import Sequence
 from typing import Any, Final, NoReturn
 
 import lmdb
 
+from etcdkit.base import system
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
@@ -154,7 +154,7 @@ class Layers:
                     if size >= READ_BYTES_MAX:
                         break
                 if len(values) % 4 == 0 and time.perf_counter() > give_back_at:
-                    known, faults = faults, resource.getrusage(resource.RUSAGE_THREAD).ru_majflt
+                    known, faults = faults, system.count_major_faults()
                     if 0 <= known < faults:
                         break
         except lmdb.Error as error:

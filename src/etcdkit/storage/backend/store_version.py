@@ -26,6 +26,7 @@ from typing import Any, Final
 
 import lmdb
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
@@ -308,7 +309,7 @@ def write_atomically(path: Path, content: bytes) -> None:
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
     try:
         os.write(descriptor, content)
-        os.fsync(descriptor)
+        system.fsync(descriptor)
     finally:
         os.close(descriptor)
     os.rename(temporary, path)
@@ -319,6 +320,6 @@ def sync_file(path: Path) -> None:
     """fsync a file that was written through another descriptor."""
     descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
-        os.fsync(descriptor)
+        system.fsync(descriptor)
     finally:
         os.close(descriptor)

@@ -30,6 +30,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any, Final
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import RESERVE_BYTES, check_room
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.reader import BackendReader
@@ -103,13 +104,13 @@ class _HashedStream(io.RawIOBase):
         # Twice the reserve, so that the next segment of the WAL does not end the export.
         check_room(self._folder, self._remaining_bytes, reserve_bytes=2 * RESERVE_BYTES)
         with tempfile.TemporaryFile(dir=self._folder) as file:
-            os.posix_fallocate(file.fileno(), 0, self._remaining_bytes)
+            system.allocate(file.fileno(), self._remaining_bytes)
             self._spool, self._spool_bytes = io.FileIO(os.dup(file.fileno()), "r+"), self._remaining_bytes
 
     def _send_spooled(self, spool: IO[bytes], milliseconds: int) -> None:
         if self._is_writable(milliseconds):
             count = spool.tell() - self._spool_offset
-            self._spool_offset += os.sendfile(self._descriptor, spool.fileno(), self._spool_offset, count)
+            self._spool_offset += system.send_file(self._descriptor, spool.fileno(), self._spool_offset, count)
 
 
 def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:

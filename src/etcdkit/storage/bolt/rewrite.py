@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base import system
 from etcdkit.base.files import open_private, sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader, Item
@@ -46,7 +47,7 @@ def rewrite_bolt(reader: Source, target: Path, replaced: Mapping[bytes, list[Ite
             for name in names:
                 writer.add_bucket(name, [replaced[name]] if name in replaced else reader.iterate(name))
             size = writer.finish()
-            os.fsync(file.fileno())
+            system.fsync(file.fileno())
     except OSError as error:
         raise StorageError(f"cannot write {target}: {error}") from error
     return size

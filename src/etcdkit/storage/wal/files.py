@@ -10,28 +10,20 @@ when it is closed, however the process ends, and a second open of the same file 
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import fcntl
 import os
-import struct
 from collections.abc import Iterator
 
 from etcdkit.base import files as base_files
+from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 
 FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
 
-# struct flock of 64-bit Linux: l_type, l_whence, l_start, l_len, l_pid; length 0 is "to the end".
-_WRITE_LOCK = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
-# Linux only; not in Python's `os` module. Arguments: descriptor, offset, bytes, flags.
-_sync_file_range = ctypes.CDLL(None, use_errno=True).sync_file_range
-_sync_file_range.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
-_SYNC_FILE_RANGE_WRITE = 2
-_NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOLCK)
 # Errors that mean that sync_file_range is not possible here, which is harmless. ESPIPE: the file has no offsets.
-_CANNOT_BEGIN = (*_NOT_SUPPORTED, errno.ESPIPE, errno.EPERM)
+_CANNOT_BEGIN = (*system.NOT_SUPPORTED, errno.ESPIPE, errno.EPERM)
 _IS_LOCKED = (errno.EAGAIN, errno.EACCES)
 
 
@@ -47,11 +39,11 @@ def storage_errors(what: str) -> Iterator[None]:
 def try_lock(fd: int) -> bool:
     """Lock the open file exclusively; return whether that succeeded."""
     try:
-        fcntl.fcntl(fd, fcntl.F_OFD_SETLK, _WRITE_LOCK)
+        system.take_ofd_lock(fd, is_shared=False)
     except OSError as error:
         if error.errno in _IS_LOCKED:
             return False
-        if error.errno not in _NOT_SUPPORTED:
+        if error.errno not in system.NOT_SUPPORTED:
             raise
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -59,7 +51,7 @@ def try_lock(fd: int) -> bool:
         if error.errno in _IS_LOCKED:
             return False
         # NFS has no flock of its own: there the first lock is enough.
-        if error.errno not in (*_NOT_SUPPORTED, errno.EBADF):
+        if error.errno not in (*system.NOT_SUPPORTED, errno.EBADF):
             raise
     return True
 
@@ -82,9 +74,9 @@ def open_locked(path: str, flags: int) -> int:
 def preallocate(fd: int, size_bytes: int) -> None:
     """Allocate `size_bytes` of zeros on disk, so that appending does not change the file size or run out of space."""
     try:
-        os.posix_fallocate(fd, 0, size_bytes)
+        system.allocate(fd, size_bytes)
     except OSError as error:
-        if error.errno not in (*_NOT_SUPPORTED, errno.ENODEV):
+        if error.errno not in (*system.NOT_SUPPORTED, errno.ENODEV):
             raise
         os.ftruncate(fd, size_bytes)
 
@@ -118,10 +110,11 @@ def start_writing(fd: int, offset: int, size_bytes: int) -> None:
     If the system does not support it, the sync does all the work. Other errors are raised: a file system that reports a
     write error here, and drops the data, may not report it again to the sync.
     """
-    if _sync_file_range(fd, offset, size_bytes, _SYNC_FILE_RANGE_WRITE) != 0:
-        number = ctypes.get_errno()
-        if number not in _CANNOT_BEGIN:
-            raise OSError(number, os.strerror(number))
+    try:
+        system.start_writeback(fd, offset, size_bytes)
+    except OSError as error:
+        if error.errno not in _CANNOT_BEGIN:
+            raise
 
 
 def make_directory(path: str) -> None:
@@ -149,7 +142,7 @@ def write_atomically(path: str, data: bytes) -> None:
         fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, FILE_MODE)
         try:
             write_whole(fd, data, 0)
-            os.fsync(fd)
+            system.fsync(fd)
         finally:
             os.close(fd)
         os.rename(temporary, path)

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.storage.wal import files
@@ -153,7 +154,7 @@ def repair(path: str, fd: int, end: int) -> None:
         files.write_atomically(path + ".broken", original)
     with files.storage_errors(f"wal: cannot repair {path}"):
         os.ftruncate(fd, end)
-        os.fsync(fd)
+        system.fsync(fd)
     _log.warning("repaired WAL file: %s was cut at offset %d; the original is %s", path, end, outcome)
 
 

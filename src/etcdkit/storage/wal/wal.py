@@ -28,6 +28,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import RESERVE_BYTES_MIN, free_bytes
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState
@@ -304,7 +305,7 @@ class Wal:
         if not self._is_synced:
             return
         began = self._clock()
-        os.fdatasync(fd)
+        system.fdatasync(fd)
         _note(self.fsync_durations, self._clock() - began)
         self.fsync_count += 1
 
@@ -359,7 +360,7 @@ def _take_back(fd: int, offset: int) -> None:
     """
     with contextlib.suppress(OSError):
         os.ftruncate(fd, offset)
-        os.fsync(fd)
+        system.fsync(fd)
 
 
 def _path(directory: str, name: SegmentName) -> str:
@@ -377,7 +378,7 @@ def _create_directory(directory: str, name: SegmentName, head: bytes, segment_by
         try:
             files.preallocate(fd, segment_bytes)
             files.write_whole(fd, head, 0)
-            os.fsync(fd)
+            system.fsync(fd)
             files.sync_directory(temporary)
             # rename replaces an empty directory and refuses one that is not empty.
             os.rename(temporary, directory)

@@ -54,6 +54,15 @@ cdef extern from "Python.h":
     PyObject *PyDict_GetItem(object, object)
 
 cdef extern from "time.h" nogil:
+    """
+    /* The clock of time.monotonic(). On macOS, CLOCK_MONOTONIC is another one, which also counts sleep. */
+    #ifdef __APPLE__
+    #define PYTHON_CLOCK CLOCK_UPTIME_RAW
+    #else
+    #define PYTHON_CLOCK CLOCK_MONOTONIC
+    #endif
+    """
+    int PYTHON_CLOCK
     struct timespec:
         long tv_sec
         long tv_nsec
@@ -80,7 +89,6 @@ cdef extern from "<netinet/tcp.h>" nogil:
     int TCP_NOTSENT_LOWAT
 
 cdef enum:
-    CLOCK_MONOTONIC = 1
     # RFC 9113 frame types
     DATA = 0
     HEADERS = 1
@@ -196,9 +204,9 @@ cdef size_t KEPT_FIELDS_BYTES_MAX = 4096
 
 
 cpdef double monotonic() noexcept nogil:
-    """Return the time of `loop.time()`'s clock."""
+    """Return `time.monotonic()`, also without the GIL."""
     cdef timespec now
-    clock_gettime(CLOCK_MONOTONIC, &now)
+    clock_gettime(PYTHON_CLOCK, &now)
     return now.tv_sec + now.tv_nsec * 1e-9
 
 

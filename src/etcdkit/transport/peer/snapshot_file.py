@@ -22,6 +22,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
@@ -121,7 +122,7 @@ class SnapshotFile:
         self.size_bytes += len(data)
 
     def _finish(self) -> None:
-        os.fsync(self._fd)
+        system.fsync(self._fd)
         os.close(self._fd)
         self._fd = -1
         is_copy = os.path.exists(self._final_path)  # of a file that raft may still need

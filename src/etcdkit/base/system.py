@@ -1,0 +1,137 @@
+"""The system calls that only Linux has, each with a fallback for other POSIX systems.
+
+Production runs on Linux. The fallbacks let a developer run a member and the pytest fixtures on macOS. Code that only
+reads diagnostics from /proc, and works without them, is not here.
+
+Clients import this module for `fsync`, also on Windows, so the import must stay cheap and portable.
+"""
+
+from __future__ import annotations
+
+import errno
+import functools
+import os
+import signal
+import socket
+import struct
+import sys
+from collections.abc import Callable
+from typing import Final
+
+if sys.platform != "win32":
+    import fcntl
+    import resource
+
+IS_LINUX: Final = sys.platform == "linux"
+IS_MACOS: Final = sys.platform == "darwin"
+# The errors of a call that this kernel or file system does not have.
+NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOTSUP, errno.ENOLCK)
+_SYNC_FILE_RANGE_WRITE: Final = 2
+# About what a socket takes at once. What it does not take is read again.
+_COPY_BYTES_MAX: Final = 256 * 1024
+
+
+# -- files
+
+
+def fsync(fd: int) -> None:
+    """Make a file durable. On macOS, `os.fsync` leaves the data in the drive's cache."""
+    if IS_MACOS:
+        try:
+            fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined]
+            return
+        except OSError as error:
+            # Network file systems lack it. A sync that has failed is never retried: the data may be lost already.
+            if error.errno not in (*NOT_SUPPORTED, errno.ENOTTY):
+                raise
+    os.fsync(fd)
+
+
+def fdatasync(fd: int) -> None:
+    """Make the data of a file durable, but perhaps not its times."""
+    if IS_LINUX:
+        os.fdatasync(fd)
+    else:
+        fsync(fd)
+
+
+def start_writeback(fd: int, offset: int, size_bytes: int) -> None:
+    """Start to write this range to disk, without waiting. The fallback leaves all work to the next sync."""
+    if IS_LINUX and _load_sync_file_range()(fd, offset, size_bytes, _SYNC_FILE_RANGE_WRITE) != 0:
+        import ctypes
+
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+
+
+@functools.cache
+def _load_sync_file_range() -> Callable[[int, int, int, int], int]:
+    import ctypes
+
+    function = ctypes.CDLL(None, use_errno=True).sync_file_range
+    function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
+    return function
+
+
+def allocate(fd: int, size_bytes: int) -> None:
+    """Extend a file to at least this size, and reserve the disk space. The fallback reserves none."""
+    if IS_LINUX:
+        os.posix_fallocate(fd, 0, size_bytes)
+    elif os.fstat(fd).st_size < size_bytes:
+        os.ftruncate(fd, size_bytes)
+
+
+def take_ofd_lock(fd: int, *, is_shared: bool) -> None:
+    """Take an open-file-description lock on a whole file, or raise OSError.
+
+    Callers take an flock, too. On other systems that is the only lock, as it is upstream.
+    """
+    if IS_LINUX:
+        kind = fcntl.F_RDLCK if is_shared else fcntl.F_WRLCK
+        # struct flock of 64-bit Linux: l_type, l_whence, l_start, l_len, l_pid; length 0 is "to the end".
+        fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, 0, 0, 0))
+
+
+def send_file(target_fd: int, source_fd: int, offset: int, size_bytes: int) -> int:
+    """Send at most this range of a file; return how many bytes were sent."""
+    if IS_LINUX:
+        return os.sendfile(target_fd, source_fd, offset, size_bytes)
+    return os.write(target_fd, os.pread(source_fd, min(size_bytes, _COPY_BYTES_MAX), offset))
+
+
+# -- sockets
+
+
+def set_keepalive(sock: socket.socket, seconds: int) -> None:
+    """Send TCP keep-alive probes after this idle time, and at this interval. The fallback keeps the system's times."""
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    if IS_LINUX:
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, seconds)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, seconds)
+
+
+def set_user_timeout(sock: socket.socket, milliseconds: int) -> None:
+    """Close the connection if sent data is not acknowledged in this time. The fallback keeps the system's time."""
+    if IS_LINUX:
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
+
+
+# -- processes
+
+
+def count_major_faults() -> int:
+    """Return how often this thread has waited for a page from disk. The fallback counts all threads."""
+    return resource.getrusage(resource.RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF).ru_majflt
+
+
+def count_usable_cores() -> int:
+    return len(os.sched_getaffinity(0)) if IS_LINUX else os.cpu_count() or 1
+
+
+def count_open_files() -> int:
+    return len(os.listdir("/proc/self/fd" if IS_LINUX else "/dev/fd"))
+
+
+def list_linux_signals() -> list[int]:
+    """Return the signals that end a process by default, and that macOS does not have."""
+    return [signal.SIGPWR, *range(signal.SIGRTMIN, signal.SIGRTMAX + 1)] if IS_LINUX else []
