@@ -220,6 +220,9 @@ class Session(asyncio.Protocol):
         deadline: float = 0.0,
     ) -> Stream:
         """Client: start a call; with a message it is unary, without it a stream to write to."""
+    def open_calls(self) -> list[Stream]: ...
+    def announce_shutdown(self) -> None:
+        """Send a first GOAWAY, once: the client starts no more calls, and those on their way are still accepted."""
     def end_calls(self, code: int, text: str) -> None:
         """End every open call with a status."""
     def goaway(self, error: int = 0, debug: bytes = b"") -> None: ...

@@ -259,6 +259,12 @@ cdef class Session:
             nghttp2_submit_ping(self.h2, 0, NULL)
             self.mark_dirty()
 
+    def announce_shutdown(self):
+        """Send a first GOAWAY, once: the client starts no more calls, and those on their way are still accepted."""
+        if self.h2 != NULL:
+            nghttp2_submit_shutdown_notice(self.h2)
+            self.mark_dirty()
+
     def goaway(self, uint32_t error=0, bytes debug=b""):
         """Accept no new calls; calls in flight may finish."""
         if self.h2 != NULL and not self.draining:
@@ -307,8 +313,8 @@ cdef class Session:
         if self.transport is not None:
             self.transport.abort()
 
-    def end_calls(self, int code, str text):
-        """End every open call with a status (when the server shuts down)."""
+    def open_calls(self):
+        """Return the calls whose streams are open."""
         cdef PyObject *at = self.first_open
         cdef Stream call
         cdef list calls = []
@@ -316,7 +322,12 @@ cdef class Session:
             call = <Stream>at
             at = call.next_open
             calls.append(call)
-        for call in calls:
+        return calls
+
+    def end_calls(self, int code, str text):
+        """End every open call with a status (when the server shuts down)."""
+        cdef Stream call
+        for call in self.open_calls():
             if call.plain:
                 call.reset(CANCEL)
             elif not call.answered and not call.closed and call.path is not None:
