@@ -261,7 +261,10 @@ class BlockingChannel:
         call.wait()
         if client_call.never_processed(call.stream):
             self.close()
-            call = BlockingCall(self, path, message, deadline, metadata)
+            try:
+                call = BlockingCall(self, path, message, deadline, metadata)
+            except EtcdError as error:  # The server has stopped. Even a write may be retried at another one.
+                raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE) from error
             call.wait()
         return client_call.unary_result(call.stream)
 

@@ -264,7 +264,10 @@ class Channel:
         call.stream = await self._request(path, metadata, call, message, deadline)
         await call.wait()
         if client_call.never_processed(call.stream):
-            call = await self.begin(path, message, deadline, metadata)
+            try:
+                call = await self.begin(path, message, deadline, metadata)
+            except EtcdError as error:  # The server has stopped. Even a write may be retried at another one.
+                raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE) from error
             await call.wait()
         return client_call.unary_result(call.stream)
 
