@@ -1,7 +1,7 @@
 """Leader transfer: at an operator's request, and before a leader stops.
 
     MoveLeader     leader -> the requested voter; done once this member sees it as the leader
-    stopping       leader -> the voter with the longest connection to this member; done, or aborted after a timeout
+    stopping       leader -> the connected voter with the longest log, or else the next one; done once another leads
 
 Raft itself aborts a transfer after an election timeout; until then it drops proposals. A request that takes longer than
 the request timeout gets an error.
@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable
 
 from etcdkit.base.errors import BadLeaderTransferee, EtcdError, NotLeader, Unhealthy
 from etcdkit.base.ids import format_id
@@ -21,7 +20,7 @@ from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.quorum_checks import PeerConnections, voters_of
-from etcdkit.state.members import ClusterMembership, Member
+from etcdkit.state.members import ClusterMembership
 
 
 class TimeoutLeaderTransfer(EtcdError):
@@ -65,33 +64,26 @@ class LeaderTransfer:
         give_up = started + self._timeout_seconds
         if deadline is not None:
             give_up = min(give_up, deadline)
-        ids = {"local_member_id": format_id(self._member_id)}
-        leader = format_id(self._raft.leader_id)
-        log_info(
-            self._log,
-            "leadership transfer starting",
-            **ids,
-            current_leader_member_id=leader,
-            transferee_member_id=format_id(transferee),
-        )
-        await self._wait_handed_over(transferee, give_up)
-        log_info(
-            self._log,
-            "leadership transfer finished",
-            **ids,
-            old_leader_member_id=leader,
-            new_leader_member_id=format_id(transferee),
-            took=Duration(self._loop.time() - started),
-        )
-
-    async def _wait_handed_over(self, transferee: int, give_up: float) -> None:
-        self._raft.transfer_leader(transferee)
-        self._raft_loop.schedule()
+        self._begin(transferee)
         while self._raft.leader_id != transferee:
-            left = give_up - self._loop.time()
-            if left <= 0:
-                raise TimeoutLeaderTransfer
-            await asyncio.sleep(min(self._tick_seconds, left))
+            await self._wait_tick(give_up)
+        self._log_finished(started)
+
+    async def hand_over(self) -> None:
+        """Let any other voter lead, if this member leads. Failures are logged, not raised."""
+        if not self._raft.is_leader or len(voters_of(self._membership.get_members())) < 2:
+            return
+        if self._membership.is_removed(self._member_id):
+            return  # the others ignore its messages, and elect a leader themselves
+        try:
+            await self._try_each_voter()
+        except EtcdError as error:
+            log_warn(
+                self._log,
+                "leadership transfer failed",
+                local_member_id=format_id(self._member_id),
+                error=error.text,
+            )
 
     async def try_transfer_leadership(self) -> None:
         """Transfer leadership before this member stops, if possible. Failures are logged, not raised."""
@@ -101,28 +93,66 @@ class LeaderTransfer:
         }
         if not self._raft.is_leader:
             log_info(self._log, "skipped leadership transfer; local server is not leader", **ids)
-            return
-        if self._membership.is_removed(
-            self._member_id
-        ):  # the others ignore its messages, and elect a leader themselves
-            return
-        voters = voters_of(self._membership.get_members())
-        if len(voters) < 2:
+        elif len(voters_of(self._membership.get_members())) < 2:
             log_info(self._log, "skipped leadership transfer for single voting member cluster", **ids)
-            return
-        try:
-            await self.move_leader(self._find_longest_connected(voters))
-        except EtcdError as error:
-            log_warn(
-                self._log,
-                "leadership transfer failed",
-                local_member_id=format_id(self._member_id),
-                error=error.text,
-            )
+        else:
+            await self.hand_over()
 
-    def _find_longest_connected(self, voters: Iterable[Member]) -> int:
-        since = {member.id: self._connections.active_since(member.id) for member in voters}
-        connected = [(moment, member_id) for member_id, moment in since.items() if moment is not None]
-        if not connected:
-            raise Unhealthy
-        return min(connected)[1]
+    async def _try_each_voter(self) -> None:
+        """A voter may hang, or stop at the same time as this member. Raise EtcdError if none takes over."""
+        started = self._loop.time()
+        for transferee in self._rank_voters():
+            self._begin(transferee)
+            while self._is_in_progress(transferee):
+                await self._wait_tick(started + self._timeout_seconds)
+            if self._raft.is_leader:
+                continue
+            if not self._raft.leader_id:
+                break
+            self._log_finished(started)
+            return
+        raise Unhealthy
+
+    def _rank_voters(self) -> list[int]:
+        """Return the connected voters, by the length of their logs and then by the age of their connections."""
+        progress = self._raft.status().progress
+        ranked = []
+        for member in voters_of(self._membership.get_members()):
+            since = self._connections.active_since(member.id)
+            if since is not None and member.id in progress:
+                ranked.append((-progress[member.id].match, since, member.id))
+        return [member_id for _, _, member_id in sorted(ranked)]
+
+    def _is_in_progress(self, transferee: int) -> bool:
+        if self._connections.active_since(transferee) is None:
+            return False
+        if self._raft.is_leader:
+            return self._raft.status().transferee == transferee
+        return not self._raft.leader_id  # the election may need this member's vote
+
+    def _begin(self, transferee: int) -> None:
+        log_info(
+            self._log,
+            "leadership transfer starting",
+            local_member_id=format_id(self._member_id),
+            current_leader_member_id=format_id(self._raft.leader_id),
+            transferee_member_id=format_id(transferee),
+        )
+        self._raft.transfer_leader(transferee)
+        self._raft_loop.schedule()
+
+    async def _wait_tick(self, give_up: float) -> None:
+        left = give_up - self._loop.time()
+        if left <= 0:
+            raise TimeoutLeaderTransfer
+        await asyncio.sleep(min(self._tick_seconds, left))
+
+    def _log_finished(self, started: float) -> None:
+        log_info(
+            self._log,
+            "leadership transfer finished",
+            local_member_id=format_id(self._member_id),
+            old_leader_member_id=format_id(self._member_id),
+            new_leader_member_id=format_id(self._raft.leader_id),
+            took=Duration(self._loop.time() - started),
+        )

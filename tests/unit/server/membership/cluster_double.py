@@ -44,7 +44,8 @@ class FakeProgress:
 class FakeStatus:
     id = SELF
 
-    def __init__(self, progress: dict[int, int]) -> None:
+    def __init__(self, progress: dict[int, int], transferee: int) -> None:
+        self.transferee = transferee
         self.progress = {member_id: FakeProgress(match) for member_id, match in progress.items()}
 
 
@@ -68,6 +69,7 @@ class ClusterDouble:
         self.answer_of_leader: tuple[Member, ...] | None = None  # None: it does not lead any more
         self.transfers: list[int] = []
         self.transfer_succeeds = True
+        self.hung: set[int] = set()  # raft aborts a transfer to these
         self._lines = Lines()
         log = logger_with(self._lines)
         common: dict[str, Any] = {
@@ -116,13 +118,14 @@ class ClusterDouble:
     # -- raft
 
     def status(self) -> FakeStatus:
-        return FakeStatus(self.progress)
+        is_pending = self.transfers and self.transfers[-1] not in self.hung
+        return FakeStatus(self.progress, self.transfers[-1] if is_pending else 0)
 
     def transfer_leader(self, transferee: int) -> None:
         self.transfers.append(transferee)
 
     def schedule(self) -> None:
-        if self.transfer_succeeds:
+        if self.transfer_succeeds and self.transfers[-1] not in self.hung:
             self.leader_id = self.transfers[-1]
             self.is_leader = self.leader_id == SELF
 

@@ -108,9 +108,22 @@ def test_a_leader_that_stops_leaves_the_longest_connected_voter_in_charge(
         async with open_cluster(tmp_path, members) as cluster:
             cluster.is_leader = is_leader
             cluster.connected = connected
+            cluster.progress = dict.fromkeys(connected, 100)
             await cluster.leader_transfer.try_transfer_leadership()
 
             assert cluster.transfers == transfers and cluster.messages[-1] == message
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(("hung", "transfers", "leader"), [(set(), [2], 2), ({2}, [2, 3], 3), ({2, 3}, [2, 3], 1)])
+def test_voters_are_tried_in_the_order_of_their_logs(tmp_path, hung, transfers, leader):
+    async def scenario():
+        async with open_cluster(tmp_path, THREE) as cluster:
+            cluster.connected, cluster.progress, cluster.hung = {2: 5.0, 3: 9.0}, {2: 100, 3: 40}, hung
+            await cluster.leader_transfer.hand_over()
+
+            assert (cluster.transfers, cluster.leader_id) == (transfers, leader)
 
     run(scenario())
 
@@ -120,6 +133,7 @@ def test_a_transfer_that_fails_does_not_hold_up_the_stop(tmp_path: Path) -> None
         async with open_cluster(tmp_path, THREE, timeout_seconds=0.01) as cluster:
             cluster.transfer_succeeds = False
             cluster.connected = {2: 60.0}
+            cluster.progress = {2: 100}
             await cluster.leader_transfer.try_transfer_leadership()
 
             assert cluster.log[-1] == {
