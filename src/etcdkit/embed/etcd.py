@@ -6,7 +6,8 @@
     await etcd.stop()
 
 A start: bind the ports (so that a port in use fails at once) -> find the identity -> recover -> elect, publish ->
-listen. A stop: refuse new requests, end the calls with status 14, finish the last writes, sync everything to disk.
+listen. A stop: report "not ready" -> transfer leadership -> close the client ports -> drain (drain.py) -> end the
+remaining calls with status 14 -> finish the last writes, sync everything to disk.
 
 What belongs to the whole process stays as it is: the program `etcd` tunes memory allocator and garbage collector
 (cli/etcd), a member does not. `log` may be a logger of the host's (host_log.py).
@@ -31,6 +32,7 @@ from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.certificate_log import log_expiries
 from etcdkit.embed.collector_pauses import watch_collections
 from etcdkit.embed.discovery.identity import decide_identity
+from etcdkit.embed.drain import drain
 from etcdkit.embed.first_election import shorten_first_election
 from etcdkit.embed.host_log import member_logger
 from etcdkit.embed.listeners import Listeners
@@ -181,10 +183,26 @@ class Etcd:
         return await asyncio.shield(self.server.fatal)
 
     async def stop(self) -> None:
-        """End every call, sync everything to disk, close the files. Idempotent."""
+        """Answer the requests in progress, end all other calls, sync everything, close the files. Idempotent."""
         if self._is_stopped:
             return
         self._is_stopped = True
+        try:
+            await self._drain()
+        finally:
+            await self._close()
+
+    async def _drain(self) -> None:
+        """The peer ports stay open, because requests need raft. The metrics ports stay open for readiness probes."""
+        server, services = self._server, self._services
+        if server is None or services is None or server.fatal.done():
+            return
+        services.report_not_ready()
+        await server.cluster.leader_transfer.hand_over()
+        self._listeners.close_to_clients()
+        await drain(services, server.fatal, self._log)
+
+    async def _close(self) -> None:
         self._listeners.close()
         server, services = self._server, self._services
         if server is None:

@@ -53,6 +53,7 @@ class GrpcApi:
     dispatcher: Dispatcher
     watch: WatchApi
     keep_alive: LeaseKeepAliveApi
+    health: HealthApi
     interceptors: Interceptors
     local: LocalMethods
     gateway: LocalMethods
@@ -133,11 +134,12 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     )
     keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=observed)
     ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
+    health = HealthApi()
     methods: Methods = {}
     local = LocalMethods(methods)  # Lock and Election use the other methods
     handlers = {
         **_key_handlers(kv, ranges, watch, lease, keep_alive),
-        **_member_handlers(cluster, maintenance, HealthApi(), TopApi(traffic.traffic, header, permissions.auth)),
+        **_member_handlers(cluster, maintenance, health, TopApi(traffic.traffic, header, permissions.auth)),
         **_auth_handlers(auth),
         **_queue_handlers(LockApi(local, tasks), ElectionApi(local, tasks)),
     }
@@ -147,6 +149,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         dispatcher=dispatcher,
         watch=watch,
         keep_alive=keep_alive,
+        health=health,
         interceptors=_add_interceptors(server, methods, authenticator, traffic),
         local=local,
         gateway=_make_gateway(methods, traffic),

@@ -148,6 +148,11 @@ class Listeners:
                 text = "serving client traffic insecurely; this is strongly discouraged!"
             log_info(self._log, text, address=parse_url(url).address)
 
+    def close_to_clients(self) -> None:
+        """Refuse new client connections. Those that are established already will be served."""
+        for listener in self._all[: len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)]:
+            listener.drain()
+
     def close(self) -> None:
         for listener in self._all:
             listener.close()

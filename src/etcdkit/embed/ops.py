@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from etcdkit.api.ops.source import RaisedAlarm
 from etcdkit.api.traffic.traffic import Traffic
+from etcdkit.base.errors import Stopped
 from etcdkit.base.ids import format_id
 from etcdkit.embed.traffic import refresh_traffic
 from etcdkit.pb import rpc_pb2
@@ -20,7 +21,10 @@ from etcdkit.state.alarm import name_alarm
 class ServerOps:
     """The operations view of one server."""
 
-    def __init__(self, server: Server, traffic: Traffic | None = None) -> None:
+    def __init__(
+        self, server: Server, traffic: Traffic | None = None, is_serving: Callable[[], bool] = lambda: True
+    ) -> None:
+        self._is_serving = is_serving
         self._traffic = traffic
         self._server = server
         self._page = MetricsPage()
@@ -47,6 +51,8 @@ class ServerOps:
     async def check_read(self, *, serializable: bool) -> None:
         if serializable:
             self._server.store.range(rpc_pb2.RangeRequest(key=b"\0"))
+        elif not self._is_serving():
+            raise Stopped  # a member that drains is alive, but not ready
         else:
             await self._server.service.wait_linearizable()
 

@@ -11,6 +11,7 @@ from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info
 from etcdkit.base.tasks import run_on_thread
+from etcdkit.embed.drain import is_open_ended
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import stage_of
@@ -56,8 +57,10 @@ class Services:
         self._late = [clients, peers, metrics]
         self._peers = PeerServer(server.peers.network, others=peers)
         self._mux = functools.partial(Mux, loop=loop, log=server.log)
+        self._late_clients = clients
+        self._muxes_of_clients = self._client_muxes(tls, clients)
         self.muxes = [
-            *self._client_muxes(tls, clients),
+            *self._muxes_of_clients,
             *self._peer_muxes(tls),
             *(self._mux(http2=None, http1=metrics, tls=tls.metrics_server(u)) for u in config.listen_metrics_urls),
         ]
@@ -167,6 +170,27 @@ class Services:
         """The member has failed: answer nothing more, because the state in memory may not be on disk."""
         self._api.shut()
         self._grpc.end_calls(Stopped.text)
+
+    # -- shutdown; implements `drain.Drainable`
+
+    def report_not_ready(self) -> None:
+        """Let /readyz, /health and the gRPC health service fail from now on."""
+        self._api.health.stop_serving()
+
+    def announce_shutdown(self) -> None:
+        self._grpc.announce_shutdown()
+        if self._web is not None:
+            self._web.clients.announce_shutdown()
+
+    def has_clients(self) -> bool:
+        return any(mux.connection_count() for mux in self._muxes_of_clients)
+
+    def is_busy(self) -> bool:
+        if self._api.local.unary_running:  # a Lock or Campaign call that does not wait in its queue
+            return True
+        if self._late_clients.waiting or self._grpc.is_busy(is_open_ended):
+            return True
+        return self._web is not None and self._web.clients.is_busy(is_open_ended)
 
     def close_gracefully(self) -> None:
         """End all calls with the error `server stopped`; connections close once that is sent."""

@@ -33,7 +33,7 @@ class Acceptor:
         self._factory = factory
         self._loop = loop
         self._log = log
-        self._is_closed = self._has_failed = False
+        self._is_closed = self._is_drained = self._has_failed = False
         self._attaching: dict[asyncio.Task[None], socket.socket] = {}
         self._resume()
 
@@ -42,12 +42,18 @@ class Acceptor:
         self._is_closed = True
         self._loop.remove_reader(self._sock.fileno())
 
+    def drain(self, count_max: int) -> None:
+        """Accept the connections that wait now, then stop accepting. All accepted connections get their protocol."""
+        self._accept(count_max)
+        self._is_drained = True
+        self.close()
+
     def _resume(self) -> None:
         if not self._is_closed:
             self._loop.add_reader(self._sock.fileno(), self._accept)
 
-    def _accept(self) -> None:
-        for _ in range(ACCEPTS_PER_TURN_MAX):
+    def _accept(self, count_max: int = ACCEPTS_PER_TURN_MAX) -> None:
+        for _ in range(count_max):
             try:
                 connection, _ = self._sock.accept()
             except BlockingIOError:
@@ -70,7 +76,7 @@ class Acceptor:
         self._has_failed = True
 
     async def _attach(self, connection: socket.socket, protocol: asyncio.BaseProtocol) -> None:
-        if self._is_closed:
+        if self._is_closed and not self._is_drained:
             raise ConnectionAbortedError
         await self._loop.connect_accepted_socket(lambda: protocol, connection)
 

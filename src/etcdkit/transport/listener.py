@@ -94,6 +94,13 @@ class Listener:
             self._acceptor.close()
             self._acceptor = None
 
+    def drain(self) -> None:
+        """As `close`, but first accept the connections in the kernel's queue: closing would reset them."""
+        if self._acceptor is not None:
+            self._acceptor.drain(self._backlog)
+            self._acceptor = None
+        self.close()
+
     def close(self) -> None:
         """Stop accepting; open connections stay."""
         if self._acceptor is not None:

@@ -13,29 +13,41 @@ _Response = health_pb2.HealthCheckResponse
 
 
 class HealthApi:
-    """Handlers of Check, List and Watch. The status is SERVING as long as this member listens."""
+    """Handlers of Check, List and Watch. The status is SERVING until this member begins to stop."""
 
     def __init__(self) -> None:
+        self.status = _Response.SERVING
+        self.watchers: set[Call] = set()
         self.check = unary(health_pb2.HealthCheckRequest.FromString, self._check)
         self.list = unary(health_pb2.HealthListRequest.FromString, self._list)
+
+    def is_serving(self) -> bool:
+        return self.status == _Response.SERVING
+
+    def stop_serving(self) -> None:
+        self.status = _Response.NOT_SERVING
+        for call in self.watchers:
+            if not call.closed:
+                call.write(_Response(status=self.status).SerializeToString())
 
     def _check(self, call: Call, request: health_pb2.HealthCheckRequest) -> None:
         if request.service:
             raise EtcdError("unknown service", NOT_FOUND)
-        call.respond(_Response(status=_Response.SERVING).SerializeToString())
+        call.respond(_Response(status=self.status).SerializeToString())
 
     def _list(self, call: Call, request: health_pb2.HealthListRequest) -> None:
-        statuses = {"": _Response(status=_Response.SERVING)}
+        statuses = {"": _Response(status=self.status)}
         call.respond(health_pb2.HealthListResponse(statuses=statuses).SerializeToString())
 
     def watch(self, call: Call) -> StreamHandler:
-        return _HealthWatch(call)
+        return _HealthWatch(self, call)
 
 
 class _HealthWatch:
-    """One watcher. It gets the status once, since that does not change while the member listens."""
+    """One watcher. It gets the status at once, and again when the member begins to stop."""
 
-    def __init__(self, call: Call) -> None:
+    def __init__(self, health: HealthApi, call: Call) -> None:
+        self._health = health
         self._call = call
         self._is_told = False
 
@@ -48,14 +60,16 @@ class _HealthWatch:
         except DecodeError as error:
             refuse(self._call, error)
             return
-        status = _Response.SERVICE_UNKNOWN if request.service else _Response.SERVING
+        status = _Response.SERVICE_UNKNOWN if request.service else self._health.status
+        if not request.service:
+            self._health.watchers.add(self._call)
         self._call.write(_Response(status=status).SerializeToString())
 
     def on_end(self) -> None:
         """The client sends no more; the stream stays open."""
 
     def on_close(self, error: int, /) -> None:
-        """Nothing to release."""
+        self._health.watchers.discard(self._call)
 
     def on_drain(self) -> None:
-        """Nothing to do: only one small message is ever sent."""
+        """Nothing to do: at most two small messages are sent."""

@@ -66,6 +66,7 @@ class LocalMethods:
         # For callers that refuse a request before its call: path, origin, result and error for the audit log.
         self.note_refusal: Callable[[bytes, WebOrigin, str, str], None] = lambda path, origin, result, error: None
         self._open_streams: dict[LocalStream, None] = {}
+        self.unary_running = 0
 
     async def unary(self, path: bytes, message: bytes, origin: Origin) -> bytes:
         """Make one call and return the response message. Raise EtcdError."""
@@ -78,6 +79,7 @@ class LocalMethods:
         call = LocalCall(path, origin, message)
         count = self._count(method, origin)
         count.received(message)
+        self.unary_running += 1
         try:
             method.handler(call)
             answer = await call.answer
@@ -88,6 +90,7 @@ class LocalMethods:
             count.ended(error.code)
             raise
         finally:
+            self.unary_running -= 1
             count.ended(CANCELED)  # only if it has no other status yet
             call.closed = True
 

@@ -8,7 +8,7 @@ check of all connections once a second, and shutdown. There is no coroutine, fut
 Rules
   * A handler may raise EtcdError before it has answered: the call fails with it. Any other exception is a bug here: the
     call fails with INTERNAL, and the exception goes to the loop's exception handler.
-  * Shutdown ends every call with status 14 (UNAVAILABLE) before it sends GOAWAY and closes. Clients that are cut off
+  * Shutdown ends every call with status 14 (UNAVAILABLE) before the last GOAWAY, and closes. Clients that are cut off
     after a GOAWAY report Unknown, and etcdctl's watch gives up; after status 14 they try another member.
 """
 
@@ -24,6 +24,7 @@ from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, StreamMe
 
 if TYPE_CHECKING:
     import asyncio
+    from collections.abc import Callable
 
 # etcd's --max-request-bytes, and the overhead that etcd allows for gRPC on top.
 REQUEST_BYTES_MAX: Final = 1_572_864
@@ -87,6 +88,21 @@ class GrpcServer:
         return self.endpoint.connections
 
     # ---- shutdown
+
+    def announce_shutdown(self) -> None:
+        """Send the first of two GOAWAY frames (RFC 9113, 6.8) on each connection that has had none."""
+        for session in self.endpoint.sessions():
+            session.announce_shutdown()
+
+    def is_busy(self, is_ignored: Callable[[bytes], bool]) -> bool:
+        """Return whether any data is unsent, or a call is open whose path is not ignored."""
+        for session in self.endpoint.sessions():
+            if session.transport.get_write_buffer_size():
+                return True
+            # A call has no path until its headers have arrived.
+            if not all(is_ignored(call.path or b"") for call in session.open_calls()):
+                return True
+        return False
 
     def end_calls(self, text: str) -> None:
         """End every call with status 14 (UNAVAILABLE); the connections stay open. May be called from anywhere."""

@@ -121,6 +121,7 @@ class HttpServer:
         self.body_bytes_max = body_bytes_max
         self._plain = plain
         self._plain_reader = PlainReader()
+        self.is_draining = False
 
     def make_front(self, others: Callable[[bytes], None]) -> PlainFront | None:
         """Return what answers the plain requests of a new connection; None if the application answers all."""
@@ -133,6 +134,20 @@ class HttpServer:
     def connection_count(self) -> int:
         """Return the number of open connections."""
         return len(self._state.connections)
+
+    def announce_shutdown(self) -> None:
+        """Add `Connection: close` to further responses. Idle connections stay open: a request may be on its way."""
+        self.is_draining = True
+        for connection in self._list_connections():
+            connection.leave_fast_path()
+
+    def is_busy(self, is_ignored: Callable[[bytes], bool]) -> bool:
+        """Return whether any data is unsent, or a request is in progress whose path and query are not ignored."""
+        return any(connection.is_busy(is_ignored) for connection in self._list_connections())
+
+    def _list_connections(self) -> list[GuardedHttp]:
+        """Return all but the WebSockets."""
+        return [connection for connection in self._state.connections if isinstance(connection, GuardedHttp)]
 
     def close_gracefully(self) -> None:
         """Close idle connections now, the others after their current response."""
@@ -275,7 +290,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def _serve_plainly(self, data: bytes) -> bool:
         """Answer without the application, if no other response is in progress and the client reads what it is sent."""
-        if self._front is None or self._rest or self.flow.write_paused:
+        if self._front is None or self._rest or self.flow.write_paused or self._server.is_draining:
             return False
         if self.cycle is not None and not self.cycle.response_complete or not self._front.serve(data):
             return False
@@ -283,9 +298,13 @@ class GuardedHttp(HttpToolsProtocol):
         self._unset_keepalive_if_required()
         return True
 
-    def pause_writing(self) -> None:
+    def leave_fast_path(self) -> None:
+        """Let `data_received` decide how the next request is served."""
         if self._front is not None:
             self._front.is_ahead = False
+
+    def pause_writing(self) -> None:
+        self.leave_fast_path()
         super().pause_writing()
 
     def _wait_for_plain_reply(self, data: bytes) -> None:
@@ -306,6 +325,16 @@ class GuardedHttp(HttpToolsProtocol):
             self._out.close()
         elif self._rest:
             self.loop.call_soon(self._go_on)
+
+    def is_busy(self, is_ignored: Callable[[bytes], bool]) -> bool:
+        """See `HttpServer.is_busy`."""
+        if self.transport.get_write_buffer_size():
+            return True
+        if self._plain_reply.is_open:
+            return not self._plain_reply.is_streamed
+        if self.cycle is not None and not self.cycle.response_complete:
+            return not is_ignored(self.url)
+        return not self._is_between_requests
 
     def shutdown(self) -> None:
         """Close now, or after the response in progress."""
@@ -422,6 +451,8 @@ class GuardedHttp(HttpToolsProtocol):
         async def send_on(message: Message) -> None:
             if message["type"] == "http.response.start":
                 message = {**message, "headers": [*message.get("headers", ()), (b"date", http_date())]}
+                if self._server.is_draining and not self.pipeline:
+                    message["headers"].append((b"connection", b"close"))
                 self._out.is_head_next = True
             elif scope["http_version"] == "1.0":
                 if scope["method"] != "HEAD":

@@ -1,0 +1,73 @@
+"""Connection draining: a member that stops sends its clients elsewhere, and answers the requests that it has accepted.
+
+Rules
+  * An HTTP/2 client gets GOAWAY, an HTTP/1.1 client `Connection: close`. Requests that cross this notice are served.
+  * Draining ends when no request is in progress, and each client has disconnected or has had GRACE_SECONDS to react.
+  * Nothing waits for open-ended requests such as watches. They are served until the end, and then get UNAVAILABLE.
+  * No call is ended here. A cancelled Lock or Campaign call deletes its key, which the client's retry at another
+    member may already use. So these calls may end only when this member proposes nothing more.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import Final, Protocol
+
+from etcdkit.base.log import log_warn
+from etcdkit.pb.rpc_table import RPC_BY_NAME
+
+# A round trip to a distant client. A gRPC client whose request comes later learns from the last GOAWAY to retry it.
+GRACE_SECONDS: Final = 0.2
+# Enough for two elections with the default timeout, and half of what `docker stop` allows.
+DRAIN_SECONDS_MAX: Final = 5.0
+POLL_SECONDS: Final = 0.01
+
+_OPEN_ENDED_RPCS: Final = (
+    "Watch/Watch",
+    "Lease/LeaseKeepAlive",
+    "Lock/Lock",
+    "Election/Campaign",
+    "Election/Observe",
+    "Health/Watch",
+)
+_OPEN_ENDED_GRPC_PATHS: Final = frozenset(RPC_BY_NAME[name].path for name in _OPEN_ENDED_RPCS)
+# Of the JSON gateway and the dashboard. A keep-alive is not among them: HTTP clients send one request for each.
+_OPEN_ENDED_HTTP_SUFFIXES: Final = (b"/watch", b"/lock/lock", b"/election/campaign", b"/election/observe")
+_V2_WAIT_FIELDS: Final = frozenset((b"wait=true", b"wait=t", b"wait=1"))
+
+
+class Drainable(Protocol):
+    """The client connections of a member."""
+
+    def announce_shutdown(self) -> None:
+        """Tell the clients to go elsewhere. Called repeatedly, because some may still be in their TLS handshake."""
+
+    def has_clients(self) -> bool: ...
+
+    def is_busy(self) -> bool:
+        """Return whether a request that is not open-ended is in progress, or a response is not sent yet."""
+
+
+def is_open_ended(target: bytes) -> bool:
+    """Return whether a request with this path and query may stay open for any length of time."""
+    path, _, query = target.partition(b"?")
+    if path.startswith(b"/v2/"):
+        return not _V2_WAIT_FIELDS.isdisjoint(query.lower().split(b"&"))
+    return path in _OPEN_ENDED_GRPC_PATHS or path.endswith(_OPEN_ENDED_HTTP_SUFFIXES)
+
+
+async def drain(services: Drainable, fatal: asyncio.Future[BaseException], log: logging.Logger) -> None:
+    """Wait until the connections can be closed without failing a request, or until the member fails."""
+    loop = asyncio.get_running_loop()
+    began = loop.time()
+    while not fatal.done():
+        # Read before the sleep: if the process stalls, it must still read its sockets before the grace period ends.
+        elapsed = loop.time() - began
+        services.announce_shutdown()
+        await asyncio.sleep(POLL_SECONDS)
+        if not services.is_busy() and (elapsed >= GRACE_SECONDS or not services.has_clients()):
+            return
+        if elapsed >= DRAIN_SECONDS_MAX:
+            log_warn(log, "stopping with client requests still in progress", waited_seconds=DRAIN_SECONDS_MAX)
+            return
