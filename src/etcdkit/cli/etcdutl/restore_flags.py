@@ -17,7 +17,7 @@ RESTORE_FLAGS: Final = (
     CommandFlag(
         "bump-revision", UINT, "0", "raise the newest revision by this much, so that it never went down for clients"
     ),
-    CommandFlag("data-dir", STRING, "", "data directory to make; it must be empty or absent"),
+    CommandFlag("data-dir", STRING, "", "data directory to make, by default NAME.etcd; it must be empty or absent"),
     CommandFlag(
         "initial-advertise-peer-urls",
         STRING,

@@ -87,7 +87,6 @@ SNAPSHOT: Final = Command(
             flags=(*RESTORE_FLAGS, *POINT_FLAGS),
             module="snapshot",
             function="run_restore",
-            required=("data-dir",),
         ),
         Command(
             "status",

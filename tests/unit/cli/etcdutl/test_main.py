@@ -13,16 +13,16 @@ from etcdkit.cli.etcdutl.main import run
 
 def test_a_required_flag_is_asked_for_with_the_usage(capfd: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as raised:
-        run(["snapshot", "restore", "file"])
+        run(["defrag"])
 
     assert (raised.value.code, raised.value.text) == (ERROR, 'required flag(s) "data-dir" not set')
     printed = capfd.readouterr()
     assert printed.out == ""
-    assert printed.err.startswith('Error: required flag(s) "data-dir" not set\nUsage:\n  etcdutl snapshot restore ')
+    assert printed.err.startswith('Error: required flag(s) "data-dir" not set\nUsage:\n  etcdutl defrag ')
 
 
 def test_help_comes_before_what_is_required(capfd: pytest.CaptureFixture[str]) -> None:
-    assert run(["snapshot", "restore", "--help"]) == 0
+    assert run(["defrag", "--help"]) == 0
     assert capfd.readouterr().out.startswith("Usage:\n")
 
 

@@ -13,5 +13,5 @@ def test_the_script_completes_etcdutl(capsys: pytest.CaptureFixture[str]) -> Non
 
 
 def test_required_flags_are_offered_first(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["__completeNoDesc", "snapshot", "restore", "-"]) == 0
+    assert run(["__completeNoDesc", "defrag", "-"]) == 0
     assert capsys.readouterr().out == "--data-dir\n:4\n"
