@@ -7,20 +7,39 @@ docs/data-directory.md lists that work.
 from __future__ import annotations
 
 import errno
+import os
 import shutil
+import sys
+import tempfile
 from pathlib import Path
 from typing import Final
+
+from etcdkit.base import system
 
 # The next segment of the WAL (64 MB), and a full write buffer of the store (64 MiB).
 RESERVE_BYTES: Final = 128 << 20
 # A few commits, a `.snap` file, and the small files of a new store version.
 RESERVE_BYTES_MIN: Final = 1 << 20
 NO_SPACE_TEXT: Final = "no space left on device"
+# The free space of a file system that reports no size, as some of FUSE do. Work is tried there, and may fail.
+UNKNOWN_BYTES: Final = sys.maxsize
 
 
 def free_bytes(path: Path | str) -> int:
-    """Return the free space of the disk that holds `path`. Raise OSError."""
-    return shutil.disk_usage(path).free
+    """Return the free space of the disk that holds `path`, or UNKNOWN_BYTES. Raise OSError."""
+    usage = shutil.disk_usage(path)
+    return usage.free if usage.total else UNKNOWN_BYTES
+
+
+def is_full(folder: Path) -> bool:
+    """Return whether `folder` has no room for a small file. It tries one: the free space does not show a quota."""
+    try:
+        check_room(folder, 0, reserve_bytes=RESERVE_BYTES_MIN)
+        with tempfile.TemporaryFile(dir=folder) as file:
+            system.allocate(file.fileno(), RESERVE_BYTES_MIN)
+    except OSError as error:
+        return is_no_space(error)
+    return False
 
 
 def reserve_for(copy_bytes: int) -> int:
@@ -39,5 +58,6 @@ def check_room(path: Path | str, size_bytes: int, *, reserve_bytes: int) -> None
 
 
 def is_no_space(error: BaseException) -> bool:
-    """Return whether a full disk caused `error`. This reads the text, because LMDB's errors have no errno."""
-    return NO_SPACE_TEXT in str(error).lower()
+    """Return whether a full disk or quota caused `error`. This reads the text, because LMDB's errors have no errno."""
+    text = str(error).lower()
+    return NO_SPACE_TEXT in text or os.strerror(errno.EDQUOT).lower() in text

@@ -19,3 +19,16 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
         system.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def sync_name(path: str | os.PathLike[str]) -> None:
+    """Make the name of a new file durable, also in a folder that this user may write but not list. Raise OSError."""
+    try:
+        sync_directory(os.path.dirname(path) or ".")
+    except PermissionError:
+        # Such a folder cannot be opened. A journaling file system commits the name with the file's own metadata.
+        descriptor = os.open(path, os.O_RDONLY)
+        try:
+            system.fsync(descriptor)
+        finally:
+            os.close(descriptor)

@@ -5,17 +5,16 @@ The file is the same as that of `etcdctl snapshot save`. What only the log has i
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 from etcdkit.admin.advice import HOW_TO_SAVE, report_of
 from etcdkit.admin.archive.folder import append_digest
+from etcdkit.base.files import sync_name
 from etcdkit.cli.common.output import print_error
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store.user_content import has_keys
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from etcdkit.storage.wal import files
 
 
 def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> None:
@@ -30,6 +29,6 @@ def save(data_dir: DataDir, target: Path, *, apply_uncertain: bool = False) -> N
                 print_error(f"Warning: this member has keys of the v2 API; {HOW_TO_SAVE}\n")
         append_digest(part)
         part.rename(target)
-        files.sync_directory(os.fspath(target.absolute().parent))
+        sync_name(target)
     finally:
         part.unlink(missing_ok=True)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from etcdkit.base.disk_space import free_bytes, reserve_for
+from etcdkit.base.disk_space import UNKNOWN_BYTES, free_bytes, reserve_for
 from etcdkit.base.errors import CODE_NAMES
 from etcdkit.base.ids import format_id
 from etcdkit.pb.rpc_table import BIDI_STREAM, RPC_BY_PATH, SERVER_STREAM
@@ -52,9 +52,13 @@ def _refresh_disk(source: MetricsSource, server: Server) -> None:
     source.backend_commit_duration_seconds.observe_many(backend.take_commit_durations())
     source.db_total_size_in_use_in_bytes = used = backend.size_in_use_bytes()
     try:
-        source.disk_free_bytes, source.defrag_needed_bytes = free_bytes(snapshotter.directory), used + reserve_for(used)
+        free = free_bytes(snapshotter.directory)
     except OSError:
+        free = UNKNOWN_BYTES
+    if free == UNKNOWN_BYTES:
         source.disk_free_bytes = source.defrag_needed_bytes = 0
+    else:
+        source.disk_free_bytes, source.defrag_needed_bytes = free, used + reserve_for(used)
     while snapshotter.save_durations:
         encoding, writing = snapshotter.save_durations.popleft()
         source.snap_save_marshalling_duration_seconds.observe(encoding)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk_space import NO_SPACE_TEXT, RESERVE_BYTES_MIN, free_bytes
+from etcdkit.base.disk_space import NO_SPACE_TEXT, is_full
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
 from etcdkit.storage.rescue_command import rescue_hint
@@ -23,10 +23,6 @@ def explain_failure(failure: StorageError, path: Path) -> StorageError:
         return StorageError(f"{failure}. {rescue_hint(path.parent)}")
     if "MDB_MAP_FULL" in str(failure):
         return StorageError(f"{failure}: {NO_ADDRESSES_HINT}")
-    try:
-        free = free_bytes(path)
-    except OSError:
-        return failure
-    if free >= RESERVE_BYTES_MIN:
+    if not is_full(path):
         return failure
     return StorageError(f"{failure}: {NO_SPACE_TEXT} below {path}: free some, then start the member again")

@@ -148,10 +148,11 @@ def repair(path: str, fd: int, end: int) -> None:
     original, outcome = files.read_whole(fd, path), f"kept as {path}.broken"
     try:
         check_room(path, len(original), reserve_bytes=reserve_for(len(original)))
-    except OSError as error:  # nothing in a torn tail was acknowledged, so the member need not wait for room
-        outcome = f"not kept: {error}"
-    else:
         files.write_atomically(path + ".broken", original)
+    except (OSError, StorageError) as error:
+        # Nothing in a torn tail was acknowledged, so the member need not wait for room.
+        files.remove_if_exists(path + ".broken.tmp")
+        outcome = f"not kept: {error}"
     with files.storage_errors(f"wal: cannot repair {path}"):
         os.ftruncate(fd, end)
         system.fsync(fd)

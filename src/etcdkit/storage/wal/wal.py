@@ -23,16 +23,16 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import time
 from collections.abc import Callable
 from typing import Final
 
 from etcdkit.base import system
-from etcdkit.base.disk_space import RESERVE_BYTES_MIN, free_bytes
+from etcdkit.base.disk_space import RESERVE_BYTES_MIN, free_bytes, is_no_space
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.storage.wal import files, reader
+from etcdkit.storage.wal.directory import FIRST_SEGMENT, SPARE_NAMES, create_directory, remove_segment
 from etcdkit.storage.wal.encoder import Cut, Encoder, WalBatch
 from etcdkit.storage.wal.names import SegmentName, list_segments, select_segments
 from etcdkit.storage.wal.record import WalSnapshot, next_write_number
@@ -51,12 +51,13 @@ FSYNC_DURATIONS_MAX: Final = 4096
 class OpenSegment:
     """An open segment; its descriptor holds the lock."""
 
-    __slots__ = ("name", "fd", "zeros_end")
+    __slots__ = ("name", "fd", "zeros_end", "is_next_refused")
 
     def __init__(self, name: SegmentName, fd: int) -> None:
         self.name = name
         self.fd = fd
         self.zeros_end = 0  # zeros were written up to this offset
+        self.is_next_refused = False  # the next segment got no space in advance; only the cut tries again
 
 
 class Wal:
@@ -105,11 +106,10 @@ class Wal:
         head = encoder.encode_segment_head()
         snapshot = encoder.encode_snapshot(WalSnapshot()).data
         encoder.offset = len(head) + len(snapshot)
-        name = SegmentName(0, 0)
-        fd = _create_directory(directory, name, head + snapshot, segment_bytes)
+        fd = create_directory(directory, head + snapshot, segment_bytes)
         return cls(
             directory,
-            [OpenSegment(name, fd)],
+            [OpenSegment(FIRST_SEGMENT, fd)],
             encoder,
             segment_bytes=segment_bytes,
             is_synced=not unsafe_no_fsync,
@@ -134,7 +134,7 @@ class Wal:
             log = reader.read_log(start, opened)
             if log.is_torn:
                 reader.repair(opened[-1].path, opened[-1].fd, log.end)
-            for leftover in ("0.tmp", "1.tmp"):
+            for leftover in SPARE_NAMES:
                 files.remove_if_exists(os.path.join(directory, leftover))
         except BaseException:
             _close_segments(segments)
@@ -245,13 +245,18 @@ class Wal:
                 with files.storage_errors(f"wal: cannot sync {self.directory}"):
                     self._sync(self._segments[-1].fd)
         finally:
-            if self._next_fd is not None:
-                os.close(self._next_fd)
-                self._next_fd = None
-                files.remove_if_exists(self._next_path)
+            self._remove_next()
             _close_segments(self._segments)
             self._segments = []
             self._failure = self._failure or StorageError("wal: closed")
+
+    def discard(self) -> None:
+        """Remove and close a log that `create` has just made."""
+        self._remove_next()
+        for segment in self._segments:
+            remove_segment(self.directory, segment.name, segment.fd)
+        self._failure = StorageError("wal: discarded")
+        self.close()
 
     def _take_number(self, batch: WalBatch) -> None:
         if self._failure is not None:
@@ -294,12 +299,27 @@ class Wal:
             self._cut(batch.cut)
         elif batch.must_sync:
             self._sync(fd)
-            if self._next_fd is None and batch.offset > self._segment_bytes // 2 and self._has_room_for_next():
-                self._prepare_next()
+            if self._next_fd is None and batch.offset > self._segment_bytes // 2:
+                self._prepare_next_if_room()
 
-    def _has_room_for_next(self) -> bool:
+    def _prepare_next_if_room(self) -> None:
         """Only the cut needs the next segment. Until then, a copy of the store may end and give its space back."""
-        return free_bytes(self.directory) >= self._segment_bytes + RESERVE_BYTES_MIN
+        tail = self._segments[-1]
+        if tail.is_next_refused or free_bytes(self.directory) < self._segment_bytes + RESERVE_BYTES_MIN:
+            return
+        try:
+            self._prepare_next()
+        except (OSError, StorageError) as error:  # the free space does not show a user's quota
+            if not is_no_space(error):
+                raise
+            tail.is_next_refused = True
+            self._remove_next()
+
+    def _remove_next(self) -> None:
+        if self._next_fd is not None:
+            os.close(self._next_fd)
+            self._next_fd = None
+            files.remove_if_exists(self._next_path)
 
     def _sync(self, fd: int) -> None:
         if not self._is_synced:
@@ -365,29 +385,6 @@ def _take_back(fd: int, offset: int) -> None:
 
 def _path(directory: str, name: SegmentName) -> str:
     return os.path.join(directory, name.file_name())
-
-
-def _create_directory(directory: str, name: SegmentName, head: bytes, segment_bytes: int) -> int:
-    """Create a log of one segment atomically; return the segment's locked descriptor."""
-    temporary = directory + ".tmp"
-    with files.storage_errors(f"wal: cannot create {directory}"):
-        if os.path.exists(temporary):
-            shutil.rmtree(temporary)
-        files.make_directory(temporary)
-        fd = files.open_locked(_path(temporary, name), os.O_RDWR | os.O_CREAT | os.O_EXCL)
-        try:
-            files.preallocate(fd, segment_bytes)
-            files.write_whole(fd, head, 0)
-            system.fsync(fd)
-            files.sync_directory(temporary)
-            # rename replaces an empty directory and refuses one that is not empty.
-            os.rename(temporary, directory)
-            files.sync_directory(os.path.dirname(directory))
-        except BaseException:
-            os.close(fd)
-            shutil.rmtree(temporary, ignore_errors=True)
-            raise
-    return fd
 
 
 def _lock_segments(directory: str, names: list[SegmentName]) -> list[OpenSegment]:

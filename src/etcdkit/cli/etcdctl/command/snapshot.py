@@ -14,7 +14,7 @@ from typing import Final
 
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.errors import reason_of
-from etcdkit.base.files import sync_directory
+from etcdkit.base.files import sync_name
 from etcdkit.cli.common.admin_log import PrintedLog
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, Exit
 from etcdkit.cli.etcdctl.session import Session
@@ -44,7 +44,7 @@ def run_save(session: Session) -> None:
     except OSError as error:
         os.unlink(part)
         raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({reason_of(error)})") from None
-    sync_directory(os.path.dirname(path) or ".")
+    sync_name(path)
     log.step("saved", {"path": path})
     print(f"Snapshot saved at {path}")
     if version and session.behavior.prints_storage_details:
