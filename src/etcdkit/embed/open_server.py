@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
-import shutil
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -18,13 +17,17 @@ from typing import Final
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.embed.member_files import (
+    check_log_not_missing,
     check_same_cluster,
     check_same_history,
     check_v2_content,
     check_v2_flags,
+    has_unlogged_data,
+    making_store,
     open_backend,
     with_way_out,
 )
+from etcdkit.embed.replaced_store import write_marks
 from etcdkit.embed.settings.compaction_retention import read_compaction_retention
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
@@ -43,11 +46,13 @@ from etcdkit.server.bootstrap.voters import settle_voters
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.core_wait import read_waited_seconds
 from etcdkit.server.environment import Environment
+from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.compaction_policy import Compactor, make_compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.import_bolt import has_store
+from etcdkit.storage.wal.files import storage_errors
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork, Receiver, Timeouts
 
@@ -111,16 +116,18 @@ def open_files(
 
     If the files are refused, the store or log that was made for them is removed: it would get the next start refused.
     """
+    data_dir = DataDir(folders.member.parent, folders.wal)
+    check_log_not_missing(data_dir, identity)
     recovered = recover(folders, identity, unsafe_no_fsync=config.unsafe_no_fsync)
-    with ExitStack() as opened:  # closed again if the start fails here
-        if recovered.is_new:
-            opened.callback(shutil.rmtree, folders.wal, ignore_errors=True)
-        opened.callback(recovered.wal.close)
+    # After a failure, the backend is closed, then a new store is removed, and only then the log is unlocked.
+    with ExitStack() as locked, ExitStack() as made, ExitStack() as opened:
+        locked.callback(recovered.wal.discard if recovered.is_new else recovered.wal.close)
         check_same_cluster(recovered, identity.cluster_id)
         had_store = has_store(folders.member)
-        backend = open_backend(config, folders, recovered, log, wake)
         if not had_store:
-            opened.callback(shutil.rmtree, folders.member / "store", ignore_errors=True)
+            with storage_errors(f"cannot open the store {data_dir.store}"):
+                made.enter_context(making_store(data_dir))
+        backend = open_backend(config, folders, recovered, log, wake)
         opened.callback(backend.close)
         check_backend(recovered, backend)
         if had_store:  # etcd 3.4 and etcd's `backup` may leave another term in a bbolt file
@@ -137,7 +144,11 @@ def open_files(
         prepare_backend(backend)
         if not had_store and not recovered.is_new:
             warn_if_near_quota(log, size_bytes=backend.size_bytes(), quota_bytes=config.quota_bytes)
+        if has_unlogged_data(data_dir, recovered):
+            recovered.is_snapshot_unsaved = True
+        write_marks(data_dir)
         opened.pop_all()
+        locked.pop_all()
     return config, recovered, backend
 
 

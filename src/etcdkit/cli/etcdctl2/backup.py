@@ -19,15 +19,14 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.go_text import quote_text
 from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
@@ -98,8 +97,10 @@ def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Ca
     snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
-    with ExitStack() as made:
-        made.callback(shutil.rmtree, target.snap, ignore_errors=True)
+    with (
+        keeping_owner(target.data_dir.path, target.data_dir.member, Path(target.wal)),
+        removing_on_failure(Path(target.snap)),
+    ):
         if not snapshot.is_empty():
             Snapshotter(target.snap).save(snapshot)
         if with_v3:
@@ -108,7 +109,6 @@ def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Ca
             _write_empty_database(Path(target.db), last)
         files.sync_directory(target.snap)
         _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
-        made.pop_all()
 
 
 def _make_snapshot(
@@ -206,7 +206,7 @@ def _write_log(directory: str, start: WalSnapshot, entries: list[Entry], hard_st
             wal.persist(wal.encode_snapshot(start))
         wal.persist(wal.encode(entries, hard_state))
     except BaseException:
-        shutil.rmtree(directory, ignore_errors=True)
+        wal.discard()
         raise
     finally:
         wal.close()

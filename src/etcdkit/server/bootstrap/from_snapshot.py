@@ -23,12 +23,12 @@ from __future__ import annotations
 
 import hashlib
 import os
-import shutil
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
@@ -83,11 +83,11 @@ def restore(
     """
     if not snapshot.is_dir():
         check_digest(snapshot, check_hash=check_hash)
-    made = _first_missing(data_dir / "member"), _first_missing(wal_dir)
-    try:
-        snap_dir = data_dir / "member" / "snap"
-        for folder in (snap_dir, wal_dir.parent):
-            _make_private(folder)
+    for path in (data_dir / "member", wal_dir):
+        if path.exists():
+            raise StorageError(f"{path} exists already")
+    snap_dir = data_dir / "member" / "snap"
+    with keeping_owner(data_dir, snap_dir.parent, wal_dir), removing_on_failure(snap_dir), removing_on_failure(wal_dir):
         with ExitStack() as stack:
             source: Source
             v2store, version = V2Store(), ""
@@ -103,10 +103,6 @@ def restore(
         on_database()
         point = _write_snap(snap_dir, new_cluster, v2store, on_member)
         _write_log(wal_dir, new_cluster, point)
-    except BaseException:
-        for path in made:
-            shutil.rmtree(path, ignore_errors=True)
-        raise
 
 
 def check_digest(snapshot: Path, *, check_hash: bool) -> None:
@@ -189,26 +185,11 @@ def _write_log(wal_dir: Path, new_cluster: NewCluster, point: Snapshot) -> None:
     try:
         wal.persist(wal.encode(entries, hard_state))
         wal.persist(wal.encode_snapshot(WalSnapshot(point.index, point.term, point.conf_state)))
-    finally:
-        wal.close()
+    except BaseException:
+        wal.discard()
+        raise
+    wal.close()
 
 
 def _conf_state(new_cluster: NewCluster) -> ConfState:
     return ConfState([member.id for member in new_cluster.members])
-
-
-def _first_missing(path: Path) -> Path:
-    """Return the topmost missing directory of `path`, which a failed restore removes. Raise StorageError if none is."""
-    while not path.parent.exists():
-        path = path.parent
-    if path.exists():
-        raise StorageError(f"{path} exists already")
-    return path
-
-
-def _make_private(folder: Path) -> None:
-    """Create a directory and its missing parents with mode 0700."""
-    missing = [folder, *folder.parents]
-    for path in reversed([path for path in missing if not path.exists()]):
-        path.mkdir(mode=0o700, exist_ok=True)
-        files.sync_directory(os.fspath(path.parent))

@@ -102,7 +102,7 @@ class Recovered:
     # Members of the joined cluster: they send messages to this member before its log contains them.
     remotes: tuple[ClusterMember, ...] = ()
     joined_version: str = ""  # the version with which this member has just joined
-    is_snapshot_unsaved: bool = False  # `snapshot` was made from the store, and has no file
+    is_snapshot_unsaved: bool = False  # a snapshot is due at once, as when `snapshot` was made from the store
     is_forced: bool = False
     discarded_count: int = 0  # entries that a forced restart dropped
 
@@ -165,11 +165,10 @@ def check_backend(recovered: Recovered, backend: ServerBackend) -> None:
     """
     last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
     if backend.consistent_index > last_index:
-        why = "they do not belong together, or the log was lost"
-        if recovered.is_new:
-            why = f"{recovered.wal.directory} has no log. Check --wal-dir first; go on only if the log is lost"
         raise LogRefused(
-            f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: {why}"
+            f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: they do "
+            "not belong together, or the log was lost. If you have put back an older log on purpose, move member/store "
+            "away"
         )
     if backend.consistent_index < recovered.snapshot.index:
         raise LogRefused(

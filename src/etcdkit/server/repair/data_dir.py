@@ -3,7 +3,7 @@
     member/store      our database (LMDB)       member/snap/db    that of Go's etcd, or of a restore
     member/wal        the log                   member/snap       snapshots of the log
 
-If both databases exist, ours is the newer one: it was imported from the other, which stayed in its place.
+If both databases exist, the tools read ours. Only a start decides that the other replaces it (embed/replaced_store.py).
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from pathlib import Path
 from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.bolt.import_bolt import IMPORTED_NAME
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal.names import list_segments
 
@@ -29,6 +30,7 @@ class DataDir:
         self.member = path / "member"
         self.snap = self.member / "snap"
         self.db = self.snap / "db"
+        self.imported_db = self.snap / IMPORTED_NAME
         self.store = self.member / "store"
         self.wal = wal_dir or self.member / "wal"
 

@@ -1,7 +1,7 @@
 """The databases from which a rescue can begin, and how complete each one is.
 
 member/store            our database. Its two metas are two states, the older one some entries behind.
-member/snap/db          what it was imported from, or the work of a Go member
+member/snap/db          the work of upstream or of a restore; after the import its name is db.imported
 member/snap/*.snap.db   what a leader sent
 nothing                 the state before the first entry of the log
 """
@@ -118,7 +118,7 @@ def find_states(data_dir: DataDir) -> Iterator[DatabaseState]:
     """Yield the states of a directory, ours first. Each is read completely, to find out what it lacks."""
     for path in _version_files(data_dir.store):
         yield from _read_store(path)
-    for path in [data_dir.db, *sorted(data_dir.snap.glob("*.snap.db"), reverse=True)]:
+    for path in [data_dir.db, data_dir.imported_db, *sorted(data_dir.snap.glob("*.snap.db"), reverse=True)]:
         summary = _Summary()
         try:
             _read_bolt(path, summary.take)

@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
+from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.bootstrap.own_version import find_versions
@@ -51,13 +52,8 @@ def export_data_dir(source: DataDir, target: Path) -> Exported:
         raise StorageError(f"{source.path} has no member/store: Go's etcd starts on it as it is")
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise StorageError(f"{target} exists already, and is not an empty directory")
-    was_there = target.exists()
-    with source.lock():
-        try:
-            return _export(source, DataDir(target))
-        except BaseException:
-            shutil.rmtree(target / "member" if was_there else target, ignore_errors=True)
-            raise
+    with source.lock(), keeping_owner(target, target / "member"), removing_on_failure(target / "member"):
+        return _export(source, DataDir(target))
 
 
 def _export(source: DataDir, target: DataDir) -> Exported:

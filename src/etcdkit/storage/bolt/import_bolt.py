@@ -3,8 +3,8 @@
 Rules
   * The new version becomes current only when it is complete and synced. A crash before that changes nothing, and the
     next start repeats the import.
-  * The bbolt file is only read, and it stays in its place. Later it may be older than our store, but never newer: that
-    would mean that Go's etcd has used the data directory since, and its writes would be lost.
+  * The bbolt file is only read. Once the store is durable, `snap/db` is renamed, so that a backup job which copies it
+    fails instead of saving old data. Under its new name it can still rebuild a lost store, together with the log.
   * An unknown bucket is refused: dropping it would lose data and change the result of Hash.
 """
 
@@ -18,6 +18,7 @@ from typing import Any
 import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
 from etcdkit.storage.backend.full_disk import explain_failure
@@ -28,11 +29,13 @@ from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import is_revision
+from etcdkit.storage.wal.files import storage_errors
 
 # LMDB keeps the changed pages of a transaction in memory, so commit after this many bytes.
 COMMIT_BYTES = 32 * 1024 * 1024
 # LMDB needs about twice the room of bbolt if values are a little over half a page; this leaves a margin.
 LMDB_FACTOR_MAX = 4
+IMPORTED_NAME = "db.imported"
 
 
 def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> Backend:
@@ -41,22 +44,31 @@ def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> 
     `options` are those of Backend.open.
     """
     db = Path(directory) / "snap" / "db"
-    if not db.exists():
-        return Backend.open(directory, **options)
-    if not has_store(Path(directory)):
-        import_bolt(db, directory)
-        return Backend.open(directory, **options)
+    source = db if db.exists() else db.with_name(IMPORTED_NAME)
+    if source.exists() and not has_store(Path(directory)):
+        import_bolt(source, directory)
+        _rename_imported(source)
     backend = Backend.open(directory, **options)
     try:
-        check_not_newer(db, backend)
+        if db.exists():  # left by an earlier release, or by a crash right after the import
+            check_not_newer(db, backend)
+            _rename_imported(db)
     except BaseException:
         backend.close()
         raise
     return backend
 
 
+def _rename_imported(db: Path) -> None:
+    with storage_errors(f"cannot rename {db}"):
+        db.replace(db.with_name(IMPORTED_NAME))
+        sync_directory(db.parent)
+
+
 def has_store(directory: Path) -> bool:
     """Return whether a member's folder has a store of ours. Raise StorageError if that is damaged or in use."""
+    if not (directory / "store").exists():
+        return False
     store = StoreFolder(directory / "store")
     try:
         return store.find_current() is not None

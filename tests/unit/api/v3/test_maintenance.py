@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import hashlib
+import os
 from pathlib import Path
 
 import pytest
 
 from etcdkit.api.v3.maintenance import QUEUED_BLOBS
+from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb.rpc_pb2 import (
     CORRUPT,
     NOSPACE,
@@ -225,7 +227,7 @@ def test_a_download_whose_client_has_gone_is_given_up_and_leaves_no_file(tmp_pat
             await until(lambda: not api.server.tasks._tasks)
 
             assert len(call.written) <= QUEUED_BLOBS and call.status is None
-            assert list((config_of(api.server).member_path / "snap").iterdir()) == []
+            assert os.listdir(config_of(api.server).member_path / "snap") == [SNAP_MARK]
 
     run(scenario())
 

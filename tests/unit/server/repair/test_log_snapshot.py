@@ -16,10 +16,10 @@ def test_which_snapshot_counts(tmp_path: Path) -> None:
     data_dir.snap.mkdir(parents=True)
     for index in (1, 2, 3, 4):
         Snapshotter(str(data_dir.snap)).save(Snapshot(b"{}", index, 1, ConfState([1])))
-    newest, *_ = names = sorted(data_dir.snap.iterdir(), reverse=True)
+    newest, *_ = names = sorted(data_dir.snap.glob("*.snap*"), reverse=True)
     newest.write_bytes(b"damaged")
 
     assert find_snapshot(data_dir, None).index == 3
     assert find_snapshot(data_dir, [(1, 4), (1, 2), (1, 1)]).index == 2
     assert find_snapshot(data_dir, [(1, 4)]).is_empty()
-    assert sorted(data_dir.snap.iterdir(), reverse=True) == names
+    assert sorted(data_dir.snap.glob("*.snap*"), reverse=True) == names

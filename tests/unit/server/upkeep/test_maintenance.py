@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
@@ -42,7 +43,7 @@ def test_a_snapshot_is_the_whole_file_and_its_hash(tmp_path: Path) -> None:
 
             assert last.blob == hashlib.sha256(content).digest()
             assert blobs[0].remaining_bytes == len(content) - len(blobs[0].blob)
-            assert list(member.folders.snap.iterdir()) == []
+            assert os.listdir(member.folders.snap) == [SNAP_MARK]
 
     run(scenario())
 
@@ -62,7 +63,7 @@ def test_a_snapshot_whose_child_process_dies_fails_alone(tmp_path: Path, monkeyp
             with pytest.raises(EtcdError, match="^export: "):
                 await download(maintenance)
 
-            assert list(member.folders.snap.iterdir()) == []
+            assert os.listdir(member.folders.snap) == [SNAP_MARK]
 
     run(scenario())
 

@@ -40,14 +40,14 @@ def content_at(index: int) -> Content:
 def test_everything_is_taken_over(tmp_path: Path) -> None:
     content = content_at(77)
     write_bolt(tmp_path / "snap" / "db", content)
-    for _ in range(2):  # The second start finds both, and the bbolt file is not newer.
+    for _ in range(2):
         backend = open_or_import(tmp_path)
         assert (backend.consistent_index, backend.term) == (77, 4)
         assert backend.scan(buckets.KEY, b"", None) == content[b"key"]
         assert backend.scan(buckets.AUTH_USERS, b"", None) == content[b"authUsers"]
         assert store_origin(tmp_path / "store") == "bbolt"
         backend.close()
-    assert read_consistent_index(tmp_path / "snap" / "db") == 77
+    assert read_consistent_index(tmp_path / "snap" / "db.imported") == 77
 
 
 def test_without_a_bbolt_file_a_store_is_made(tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.folders import keeping_owner
 from etcdkit.base.go_text import human_bytes
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
@@ -38,7 +39,8 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     path = store if is_ours else os.path.normpath(os.path.join(member, "snap", "db"))
     lock = os.path.join(store, "lock") if is_ours else path
     wait_for_lock(lock, lock_seconds, lambda: print_error(WAITING.format(path)))
-    _run(path, defragment_store if is_ours else _defragment_bolt)
+    with keeping_owner(Path(member), Path(store), Path(member, "snap")):
+        _run(path, defragment_store if is_ours else _defragment_bolt)
 
 
 def _defragment_bolt(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:

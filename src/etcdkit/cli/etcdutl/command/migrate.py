@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.folders import keeping_owner
 from etcdkit.base.go_text import GoError, parse_int, quote_text
 from etcdkit.base.invariant import InvariantError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
@@ -39,7 +40,8 @@ def run(session: OfflineSession) -> None:
         raise Exit(ERROR, f"stat {os.path.normpath(data_dir.db)}: no such file or directory")
     wait_closed(flags.string("data-dir"), session.lock_seconds)
     try:
-        migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
+        with keeping_owner(data_dir.member, data_dir.store, data_dir.snap):
+            migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
     except MigrationRefused as error:
         if str(error) == "missing term information":
             _log("error", TOO_OLD, {})
