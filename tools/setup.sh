@@ -15,14 +15,18 @@ python=${PYTHON:-python3}
 
 missing=
 need() { missing="$missing $1"; }
-command -v cc >/dev/null || need gcc
-command -v "$python" >/dev/null || need python3
+# Without the compiler or Python, their headers and modules cannot be checked, so all are named.
 if command -v cc >/dev/null; then
+  echo '#include <stdio.h>' | cc -E - >/dev/null 2>&1 || need libc6-dev
   echo '#include <nghttp2/nghttp2.h>' | cc -E - >/dev/null 2>&1 || need libnghttp2-dev
+else
+  need "gcc libc6-dev libnghttp2-dev"
 fi
 if command -v "$python" >/dev/null; then
   "$python" -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
   "$python" -c 'import os, sys, sysconfig; sys.exit(not os.path.exists(sysconfig.get_path("include") + "/Python.h"))' || need python3-dev
+else
+  need "python3 python3-venv python3-dev"
 fi
 # Only some tests need these.
 optional=
@@ -31,8 +35,6 @@ if [ "$want" = dev ]; then
     command -v "${pair%:*}" >/dev/null || optional="$optional ${pair#*:}"
   done
 fi
-# The compiler needs the C library's headers, too.
-case "$missing" in *gcc*) need libc6-dev; need libnghttp2-dev ;; esac
 
 install_packages() {
   [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || return

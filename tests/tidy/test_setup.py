@@ -67,6 +67,21 @@ def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
     assert set_up("dev", ETCDPY_PURE="1") == ["binding", "uncompiled"]
 
 
+@pytest.mark.parametrize("has_compiler", [False, True])
+def test_all_missing_packages_are_named_at_once(tmp_path, has_compiler):
+    for name in ("bash", "dirname", "id"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+    if has_compiler:  # one that finds no header
+        (tmp_path / "cc").symlink_to(shutil.which("false"))
+
+    script = REPOSITORY / "tools/setup.sh"
+    done = subprocess.run([script], env={"PATH": tmp_path}, capture_output=True, text=True, check=False)
+
+    packages = "libc6-dev libnghttp2-dev python3 python3-venv python3-dev"
+    assert done.returncode == 1
+    assert done.stderr.endswith(f"install {packages}\n" if has_compiler else f"install gcc {packages}\n")
+
+
 def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None:
     pytest.importorskip("setuptools")
     toy = '[Extension("toy", ["a.c", "b.c"], depends=["both.h"])]'
