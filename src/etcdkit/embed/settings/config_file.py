@@ -26,7 +26,15 @@ from typing import Any, Final
 from etcdkit.base.go_text import quote_text
 from etcdkit.base.text_encoding import detect_encoding
 from etcdkit.embed.settings.errors import ConfigError
-from etcdkit.embed.settings.file_keys import KEYS, MAPS, UNSUPPORTED, find_meant_keys, find_nearest, is_about_access
+from etcdkit.embed.settings.file_keys import (
+    KEYS,
+    MAPS,
+    UNSUPPORTED,
+    find_meant_keys,
+    find_nearest,
+    find_similar_keys,
+    is_about_access,
+)
 from etcdkit.embed.settings.flag_table import OURS, ServerFlag
 from etcdkit.embed.settings.flags import NUMBER_RANGES, ParsedServerFlags, choices_text, parse_value
 from etcdkit.embed.settings.go_yaml import find_dropped_keys, find_line_with, load_document
@@ -115,7 +123,26 @@ def _set(parsed: ParsedServerFlags, key: str, value: object) -> None:
 
 def _check_ignored(parsed: ParsedServerFlags, key: str, value: object) -> None:
     """Raise ConfigError if the member must not start without this key."""
-    lost = [known for known in find_meant_keys(key) if is_about_access(KEYS[known])]
+    if _find_lost_keys(parsed, key, value, find_similar_keys(key)):
+        if key in KEYS:
+            raise ConfigError(
+                f"{key} is overridden below, or is not in the first document", "write it, and its map, once"
+            )
+        meant = find_meant_keys(key)
+        if not meant:
+            raise ConfigError(
+                f"unknown key {quote_text(key)} may restrict or grant access",
+                "correct or remove it; docs/flags.md has the keys",
+            )
+        if lost := _find_lost_keys(parsed, key, value, meant):
+            raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(lost)}")
+    if value and key not in KEYS and key.startswith(UNSUPPORTED):
+        raise ConfigError(f"the key {quote_text(key)} is not supported", "remove it; docs/flags.md has the keys")
+
+
+def _find_lost_keys(parsed: ParsedServerFlags, key: str, value: object, candidates: list[str]) -> list[str]:
+    """Return the candidates that are about access, and do not have the ignored key's value anyway."""
+    lost = [known for known in candidates if is_about_access(KEYS[known])]
     for known in tuple(lost):
         flag = KEYS[known]
         with suppress(ConfigError, ConfigFileExit):
@@ -124,12 +151,7 @@ def _check_ignored(parsed: ParsedServerFlags, key: str, value: object) -> None:
             # Lines that are appended to a sample file replace its values on purpose.
             if (key in KEYS and actual != default) or _read_value(flag, known, value) == actual:
                 lost.remove(known)
-    if lost and key in KEYS:
-        raise ConfigError(f"{key} is overridden below, or is not in the first document", "write it, and its map, once")
-    if lost:
-        raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(lost)}")
-    if value and key not in KEYS and key.startswith(UNSUPPORTED):
-        raise ConfigError(f"the key {quote_text(key)} is not supported", "remove it; docs/flags.md has the keys")
+    return lost
 
 
 def _read(path: str) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import difflib
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from etcdkit.embed.settings.flag_table import AUTH, BY_NAME, FILE_ONLY, NO_KEY, SECURITY, ServerFlag, setting_flags
@@ -64,7 +65,9 @@ UNSUPPORTED: Final = (
 )  # fmt: skip
 
 _OTHER_ACCESS_FLAGS: Final = ("enable-dashboard", "enable-v2", "enable-grpc-gateway", "audit-log")
-_TYPO_LIKENESS_MIN: Final = 0.8
+_SIMILAR_LIKENESS_MIN: Final = 0.8
+_SHORTENED_LIKENESS_MIN: Final = 0.6  # `ca-file` for `trusted-ca-file`
+_WORD_LIKENESS_MIN: Final = 0.75  # one wrong letter in four, but not `crt` for `crl`
 
 
 def is_about_access(flag: ServerFlag) -> bool:
@@ -74,21 +77,53 @@ def is_about_access(flag: ServerFlag) -> bool:
     return flag.section in (SECURITY, AUTH) or flag.name in _OTHER_ACCESS_FLAGS
 
 
+def find_similar_keys(key: str) -> list[str]:
+    """Return the keys that look most like this one. They may have another meaning, so they are no advice."""
+    return _find_closest(key, KEYS, _SIMILAR_LIKENESS_MIN)
+
+
 def find_meant_keys(key: str) -> list[str]:
-    """Return the keys with the same name in any spelling or map, or else nearly the same. Its own map is preferred."""
+    """Return the keys of which this one is another spelling, in any map."""
+    spellings = [known for known, flag in KEYS.items() if _is_spelling_of(key, known, flag.name)]
+    return _find_closest(key, spellings, _SHORTENED_LIKENESS_MIN)
+
+
+def find_nearest(key: str) -> str:
+    """Return the known key or map that an unknown one probably means, or an empty string."""
+    maps = [name for name in MAPS if _is_spelling_of(key, name)]
+    return next(iter(find_meant_keys(key) or _find_closest(key, maps, _SHORTENED_LIKENESS_MIN)), "")
+
+
+def _find_closest(key: str, candidates: Iterable[str], likeness_min: float) -> list[str]:
+    """Return the candidates with the same name, or else nearly the same. The key's own map is preferred."""
     place, name = _split(key)
-    names = {known: _split(known)[1] for known in KEYS}
-    own = {known: names[known] for known in KEYS if known.rpartition(".")[0] == place}
-    for likeness in (1, _TYPO_LIKENESS_MIN):
+    names = {known: _split(known)[1] for known in candidates if not _is_other_version(name, known)}
+    own = {known: names[known] for known in names if known.rpartition(".")[0] == place}
+    for likeness in (1, likeness_min):
         for keys in (own, names):
             if close := difflib.get_close_matches(name, keys.values(), 1, likeness):
                 return [known for known in keys if keys[known] in close]
     return []
 
 
-def find_nearest(key: str) -> str:
-    """Return the known key that is most like an unknown one; empty if none is similar."""
-    return next(iter(find_meant_keys(key) or difflib.get_close_matches(key, [*KEYS, *MAPS], 1)), "")
+def _is_other_version(name: str, known: str) -> bool:
+    """`enable-v3` is no typo of `enable-v2`."""
+    return len(set(re.findall(r"v\d", f"{name} {known}"))) > 1
+
+
+def _is_spelling_of(key: str, known: str, flag_name: str = "") -> bool:
+    """Return whether words of the known key are only left out or mistyped. Another word has another meaning."""
+    extra, missing = _split(key)[1], ""
+    for word in known.rpartition(".")[2].split("-"):
+        if word in extra:
+            extra = extra.replace(word, "", 1)
+        else:
+            missing += word
+    if not missing:
+        return len(extra) <= 1 or extra in ("experimental", *flag_name.split("-"))
+    if not extra or sorted(extra) == sorted(missing):
+        return True
+    return difflib.SequenceMatcher(None, extra, missing).ratio() >= _WORD_LIKENESS_MIN
 
 
 def _split(key: str) -> tuple[str, str]:

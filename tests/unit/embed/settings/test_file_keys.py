@@ -96,6 +96,11 @@ def test_discovery_in_a_file_replaces_the_default_cluster(read):
         ("socket-options: {reuse-prot: true}", "socket-options.reuse-prot", "socket-options.reuse-port"),
         ("socket-options: {name: a}", "socket-options.name", "name"),
         ("zzz: 1", "zzz", ""),
+        ("ca-file: x", "ca-file", "trusted-ca-file"),
+        # Similar to a key with another meaning.
+        ("enable-v3: false", "enable-v3", ""),
+        ("min-wals: 1", "min-wals", ""),
+        ("log-dir: x", "log-dir", ""),
         # About access, but it holds anyway, or says nothing.
         ("client_cert_auth: false", "client_cert_auth", "client-cert-auth"),
         ("cert_file: ''", "cert_file", "cert-file"),
@@ -126,6 +131,12 @@ def test_an_unknown_key_is_named_with_the_nearest_known_one(read, text, key, nea
             for key in ("alowed-cn", "allowed-cns", "cert-allowed-cn")
         ),
         ("client-clr-file: x", "write client-crl-file"),
+        ("peer-ca-file: x", "write peer-trusted-ca-file"),
+        ("peerCrtFile: x", "write peer-cert-file"),
+        *(
+            (text, "correct or remove it; docs/flags.md has the keys")
+            for text in ("peer-csr-file: x", "disable-dashboard: true", "no-client-cert-auth: true")
+        ),
         ("enabled-v2: false", "write enable-v2"),
         (
             "peer-client-cert-auth: true\nsecurity: {tls: {client-cert-auth: true}}",
@@ -163,6 +174,13 @@ def test_a_setting_about_access_is_never_dropped(read, text, advice):
 )
 def test_likely_spellings_work(read, text, field):
     assert read(text) == (Config(**{field: "x"}), [])
+
+
+def test_the_old_name_of_a_key_beside_its_new_name_only_warns(read):
+    config, (warning,) = read("peer-transport-security: {trusted-ca-file: x, peer-ca-file: x}")
+
+    assert config == Config(peer_trusted_ca_file="x")
+    assert warning["nearest_known_key"] == "peer-transport-security.peer-trusted-ca-file"
 
 
 def test_one_setting_under_two_names_starts_as_3_6(read):
