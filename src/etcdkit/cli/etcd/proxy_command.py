@@ -12,7 +12,7 @@ import sys
 from collections.abc import Coroutine, Sequence
 from typing import Final
 
-from etcdkit.base.log import build_logger, close_logger, log_info
+from etcdkit.base.log import build_logger, close_logger, log_info, log_warn
 from etcdkit.cli.common.flag_usage import flag_lines
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet, ParsedFlags
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
@@ -112,6 +112,8 @@ def _start_grpc_proxy(flags: ParsedFlags, log: logging.Logger) -> Coroutine[None
     from etcdkit.cli.etcd.grpc_proxy import read_settings
     from etcdkit.proxy.grpc.run import run_grpc_proxy
 
+    if flags.boolean("experimental-enable-grpc-logging"):
+        log_warn(log, "ignoring --experimental-enable-grpc-logging; a member can log requests with --audit-log")
     return run_grpc_proxy(read_settings(flags), log)
 
 

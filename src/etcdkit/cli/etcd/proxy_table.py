@@ -55,6 +55,7 @@ GRPC_PROXY_FLAGS: Final = (
     CommandFlag(
         "endpoints-auto-sync-interval", DURATION, "0s", "etcd endpoints auto sync interval (disabled by default)"
     ),
+    CommandFlag("experimental-enable-grpc-logging", BOOL, "false", "ignored: requests and responses are not logged"),
     CommandFlag(
         "experimental-leasing-prefix", STRING, "", "leasing metadata prefix for disconnected linearized reads."
     ),
