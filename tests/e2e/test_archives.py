@@ -175,6 +175,19 @@ def test_a_service_that_is_stopped_without_a_member_fails(server, start, tmp_pat
     assert service.wait() == 1 and "may be in no archive" in service.printed
 
 
+def test_an_offline_stop_can_be_allowed(server, start, tmp_path):
+    folder = tmp_path / "archives"
+    service = start(folder, "--incremental", "--every=1h", "--allow-offline-stop")
+    wait_until(lambda: "saved" in service.printed)
+    revision = put(server, "key=precious")
+    wait_until(lambda: f" {revision}\n" in (folder / "times.journal").read_text(), ignoring=FileNotFoundError)
+    server.kill()
+    service.signal(signal.SIGTERM)
+
+    assert service.wait() == 0 and f"stopped at revision {revision}," in service.printed
+    assert restore(folder, "--revision=0") == {"key": "precious"}
+
+
 def test_the_archiver_waits_for_the_limits_of_a_member(tmp_path):
     """The second page of its comparison is refused for longer than its timeout."""
     with EtcdServer(flags=["--client-limit-bytes=300000"]) as server:

@@ -61,6 +61,7 @@ class Follower:
         self.connects = 0  # Attempts, with or without success.
         self._ahead: deque[Record] = deque()  # Records whose revisions the watch has not brought yet.
         self._seen_revision = state.revision  # The highest one that a read has shown.
+        self._owed_revision = state.revision  # The highest one that a lost connection had shown.
         self._ttls: list[LeaseTtl] = []
         self._idle_leases: list[LeaseTtl] | None = None
         self._seen_leases: set[int] = set()
@@ -76,6 +77,11 @@ class Follower:
     def is_current(self) -> bool:
         """Whether it is connected, and has all that the cluster had at the last read."""
         return self.feed is not None and not self._ahead
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether a lost connection had shown a revision that has not arrived since."""
+        return self.revision < self._owed_revision
 
     def connect(self) -> None:
         """Connect to the next endpoint. Afterwards `feed`, `lost` or `failure` says how that went."""
@@ -145,6 +151,7 @@ class Follower:
     def _disconnect(self, error: EtcdError | AdminError) -> None:
         self.close()
         self._ahead.clear()
+        self._owed_revision = max(self._owed_revision, self._seen_revision)
         self._seen_revision = self.revision
         if not self.failure:
             self._log.warn(f"cannot follow {self.endpoint}: {error}")

@@ -154,9 +154,14 @@ class IncrementalSaver:
         try:
             self._save(follower, changes())
         except _Disconnected as failure:
-            if is_last:
+            if not is_last:
+                self._saver.log.error(str(failure))
+            elif self._saver.settings.allow_offline_stop and not follower.is_behind:
+                self._saver.log.warn(
+                    f"stopped at revision {follower.revision}, and cannot ask for later ones: {failure}"
+                )
+            else:
                 raise AdminError(f"{UNSAVED}: {failure}") from None
-            self._saver.log.error(str(failure))
         return is_last
 
     def _save(self, follower: Follower, changes: Iterator[list[Item]]) -> None:

@@ -49,6 +49,7 @@ class BackupSettings:
     incremental: bool = False
     after_save: str = ""
     metrics_file: str = ""
+    allow_offline_stop: bool = False
 
     def __post_init__(self) -> None:
         if min(self.every, self.full_every, self.keep) < 0:

@@ -44,6 +44,9 @@ BACKUP_FLAGS: Final = (
     CommandFlag(
         "metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"
     ),
+    CommandFlag(
+        "allow-offline-stop", BOOL, "false", "with --incremental and --every: only warn if no member answers at SIGTERM"
+    ),
 )
 
 SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a folder. Each archive is read

@@ -109,3 +109,11 @@ def test_a_deletion_is_stored_with_its_key_only(times: Times) -> None:
     follower = follower_of(times, cluster_after_4(rpc.WatchResponse(events=[delete(b"b", 5)])))
     [[(_, value)]] = take_steps(follower, 1)
     assert value == kv_pb2.KeyValue(key=b"b").SerializeToString()
+
+
+@pytest.mark.parametrize(("revision", "is_behind"), [(5, False), (6, True)])
+def test_a_revision_that_was_seen_but_not_received_is_remembered(revision, is_behind, times):
+    client = cluster_after_4(rpc.WatchResponse(events=[put(b"a", 5)]), EtcdError("gone"), revision=revision)
+    follower = follower_of(times, client)
+    list(take_steps(follower, 2))
+    assert follower.failure and follower.is_behind == is_behind
