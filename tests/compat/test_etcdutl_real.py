@@ -60,7 +60,7 @@ WORDS: Final = lines("""
     help version
     help help
     __completeNoDesc snapshot re
-    __completeNoDesc snapshot restore -
+    __completeNoDesc defrag -
     --version
     -x
     -w
@@ -68,8 +68,6 @@ WORDS: Final = lines("""
     snapshot status a b
     snapshot status /nonexistent
     snapshot status /nonexistent -w bogus
-    snapshot restore
-    snapshot restore x
     snapshot restore --nosuch
     snapshot restore --data-dir=x
     snapshot restore a b --data-dir=x

@@ -39,6 +39,7 @@ from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
 from etcdkit.embed.open_server import open_server
+from etcdkit.embed.replaced_store import set_aside_replaced_store
 from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -48,6 +49,7 @@ from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.pauses import Pauses
+from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.server import Server
 
 
@@ -108,6 +110,7 @@ class Etcd:
         log_starting(log, config, member_initialized=config.has_wal)
         if config.memory_mlock:
             lock_memory(log)
+        set_aside_replaced_store(DataDir(config.member_path.parent, config.wal_path), log)
         identity = await self._find_identity(tls)
         server = self._server = open_server(config, log, self._loop, identity, tls)
         tickets = TicketFile(config.member_path)
@@ -130,7 +133,7 @@ class Etcd:
         if config.auto_join:
             from etcdkit.embed.auto_join.former_cluster import watch_for_former_cluster
 
-            server.tasks.start(watch_for_former_cluster(server, TicketFile(config.member_path), tls.fetch, log))
+            server.tasks.start(watch_for_former_cluster(server, config.cluster_token, tickets, tls.fetch, log))
         await self._listeners.listen_to_peers()
         log_serving(log, config, local_member_id=format_id(server.member_id))
         if config.initial_election_tick_advance:

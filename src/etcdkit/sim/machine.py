@@ -168,7 +168,8 @@ class JoinedProcess(SimulatedProcess):
     async def _run(self, listener: ApiListener) -> None:
         machine, server = self._machine, self.server
         client = VirtualClusterClient(self._context, machine, self.loop)
-        server.tasks.start(watch_for_former_cluster(server, machine, client.ask, machine.log))
+        token = machine.identity.initial_cluster_token
+        server.tasks.start(watch_for_former_cluster(server, token, machine, client.ask, machine.log))
         with suppress(MemberRemoved, SecondCluster):  # see `_end`
             await super()._run(listener)
             server.tasks.start(wait_promoted(server, client, machine.log))

@@ -6,7 +6,9 @@ members are.
 
     the caller's cluster has no started member with this name and URL    nothing: a wrong URL must stop no cluster
     it has no members that this cluster lacks                            warn: the two cannot both have a majority
-    it has such members                                                  a founder stops; other members warn
+    it has another token                                                 warn: this cluster was made on purpose
+    it has no quorum without machines that are in this cluster now       warn: it takes no writes
+    otherwise                                                            a founder stops; other members warn
 
 A founder that has stopped refuses to start, too. Otherwise each restart would take writes until the next call.
 """
@@ -19,9 +21,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from etcdkit.base.ids import format_id
+from etcdkit.base.ids import compute_member_id, format_id
 from etcdkit.base.log import log_warn
-from etcdkit.embed.auto_join.survey import HasData, ask_peer
+from etcdkit.embed.auto_join.survey import HasData, ask_peer, hash_token
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketStore
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.server.bootstrap.version_check import Ask
@@ -33,8 +35,8 @@ ASK_PAUSE_SECONDS: Final = 0.5
 # A caller can claim any number of URLs, and each may cost a timeout.
 CALLER_URLS_MAX: Final = 4
 TWO_CLUSTERS_ADVICE: Final = (
-    "a cluster was founded while volumes were missing. Choose the data to keep; "
-    "then mount the right volumes, or move the other cluster's data directories away"
+    "if the other cluster was given up, stop its members. If a cluster was founded while volumes were missing, choose "
+    "the data to keep; then mount the right volumes, or move the other cluster's data directories away"
 )
 
 
@@ -50,7 +52,9 @@ class SecondCluster(StartError):
         )
 
 
-async def watch_for_former_cluster(server: Server, store: TicketStore, ask: Ask, log: logging.Logger) -> None:
+async def watch_for_former_cluster(
+    server: Server, token: str, store: TicketStore, ask: Ask, log: logging.Logger
+) -> None:
     """Run until the member stops. See the top of the file."""
     await server.replay.wait_ended()
     warned = ""
@@ -60,7 +64,8 @@ async def watch_for_former_cluster(server: Server, store: TicketStore, ask: Ask,
         former = next((each for each in replies if isinstance(each, HasData) and _is_former(each, server)), None)
         if former is not None:
             text = f"cluster {format_id(former.cluster_id)} ({describe_members(former.members)})"
-            if store.load().founders and _has_other_members(former, server):
+            is_rival = _has_other_members(former, server) and not _has_other_token(former, server, token)
+            if is_rival and store.load().founders and await _can_have_quorum(former, server, ask):
                 server.end(SecondCluster(text))
                 store.save(replace(store.load(), former_cluster=text))
                 return
@@ -80,8 +85,34 @@ def _is_former(view: HasData, server: Server) -> bool:
 
 
 def _has_other_members(view: HasData, server: Server) -> bool:
-    urls = {url for member in server.membership.get_members() for url in member.peer_urls}
-    return any(urls.isdisjoint(member.peer_urls) for member in view.members)
+    return not all(_is_shared(member, server) for member in view.members)
+
+
+def _is_shared(member: Member, server: Server) -> bool:
+    """Return whether this cluster has the machine of the other cluster's `member`, too."""
+    return any(set(member.peer_urls) & set(own.peer_urls) for own in server.membership.get_members())
+
+
+def _has_other_token(view: HasData, server: Server, token: str) -> bool:
+    """Return False if that is not known. A founder's id is a hash of the token, and outweighs the flag of a restart."""
+    if any(member.id in (server.member_id, compute_member_id(member.peer_urls, token)) for member in view.members):
+        return False
+    return view.token not in ("", hash_token(token))
+
+
+async def _can_have_quorum(view: HasData, server: Server, ask: Ask) -> bool:
+    """Count its voters on other machines, running or not, and those on ours that have returned to it.
+
+    Each call of that cluster leads here again, so a volume that returns later is noticed.
+    """
+    voters = [member for member in view.members if not member.is_learner]
+    count = sum(not _is_shared(member, server) for member in voters)
+    voter_urls = {url for member in voters for url in member.peer_urls}
+    for own in server.membership.get_members():
+        if 2 * count <= len(voters) and own.id != server.member_id:
+            replies = await asyncio.gather(*(ask_peer(url, ask) for url in own.peer_urls if url in voter_urls))
+            count += any(isinstance(each, HasData) and each.cluster_id == view.cluster_id for each in replies)
+    return 2 * count > len(voters)
 
 
 def describe_members(members: Sequence[Member]) -> str:

@@ -360,18 +360,49 @@ def test_a_volume_that_returns_after_a_new_founding_is_refused_and_both_sides_wa
     assert sorted(number for number, step in site.steps if "two clusters" in step) == [1, 2, 3]
 
 
-@pytest.mark.parametrize("listed", [(1,), (1, 2, 3)])
-def test_founders_stop_when_a_member_that_they_did_not_ask_calls(make_site, listed):
+@pytest.mark.parametrize(
+    ("listed", "new_token", "callers_flag", "stops"),
+    [
+        ((1,), TOKEN, TOKEN, True),
+        ((1,), TOKEN, "not needed for a restart", True),
+        ((1,), "new", TOKEN, False),
+        ((1, 2), TOKEN, TOKEN, False),
+        ((1, 2, 3), TOKEN, TOKEN, False),
+    ],
+)
+def test_founders_stop_only_for_a_cluster_with_their_token_and_a_possible_quorum(
+    make_site, listed, new_token, callers_flag, stops
+):
     site = make_site(later_machines=1)
     site.found(4)
     (first,) = site.cluster_ids()
+    site.change(1, initial_cluster_token=new_token)
+    site.change(4, initial_cluster_token=callers_flag)
     site.boot_without_volumes(*listed)
 
     site.cluster.switch_on(site.machines[4])
     site.pass_time(5)
 
-    assert list(site.cluster.processes) == [site.machines[4].address]
-    assert all(f"{first:x}" in site.machines[number].tickets.former_cluster for number in listed)
+    warning = {number for number, step in site.steps if "two clusters" in step}
+    for number in listed:
+        assert (f"{first:x}" in site.machines[number].tickets.former_cluster) == stops
+        assert (site.machines[number].address in site.cluster.processes) == (number in warning) == (not stops)
+
+
+def test_founders_stop_when_a_returning_volume_gives_the_former_cluster_a_quorum(make_site):
+    site = make_site(later_machines=2)
+    site.found(4, 5)
+    site.boot_without_volumes(1, 2, 3)
+    site.crash(3)
+    for number in (4, 5):
+        site.cluster.switch_on(site.machines[number])
+    site.pass_time(10)
+    assert len(site.cluster.processes) == 4
+
+    site.cluster.attach(site.machines[3])
+    site.boot(3)
+
+    site.wait(lambda: all(site.machines[number].tickets.former_cluster for number in (1, 2)))
 
 
 def test_a_founder_goes_on_if_it_is_only_a_wrong_url_in_the_list_of_another_cluster(make_site):
