@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
-from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_ssl_context
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
 from etcdkit.client.rpc.client import RpcClient
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class ClusterAccess(Protocol):
     def command_seconds(self) -> float: ...
     def new_client(self, endpoints: list[str]) -> RpcClient: ...
     def make_async_client(self, endpoints: list[str], *, is_quiet: bool) -> AsyncRpcClient: ...
-    def make_ssl_context(self) -> ssl.SSLContext | None: ...
+    def ssl_context(self) -> ssl.SSLContext | None: ...
 
 
 class ClientAccess:
@@ -51,12 +51,8 @@ class ClientAccess:
 
         return self._options.connect(AsyncRpcClient, tuple(endpoints))
 
-    def make_ssl_context(self) -> ssl.SSLContext | None:
-        """Return new settings, for HTTP/1.1: gRPC connections change theirs."""
-        given = self._options
-        return given.ssl_context and make_ssl_context(
-            given.ca, given.cert, given.key, is_insecure=given.is_insecure, key_password=given.key_password
-        )
+    def ssl_context(self) -> ssl.SSLContext | None:
+        return self._options.ssl_context
 
 
 def access_of(client: Client | ClusterAccess) -> ClusterAccess:

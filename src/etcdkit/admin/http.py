@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import io
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from http.client import BadStatusLine, HTTPException, HTTPResponse, IncompleteRead
 from math import inf
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     import ssl
 
     from _typeshed import WriteableBuffer
+
+    from etcdkit.transport.dial.steps import Wait
 
 # Returns, for a host name, the TLS context and the name that the certificate must have.
 TlsMaker = Callable[[str], "tuple[ssl.SSLContext, str]"]
@@ -64,9 +66,7 @@ class HttpMessage(NamedTuple):
 
 def exchange(url: Url, message: HttpMessage, *, limits: Limits, tls: TlsMaker) -> HttpAnswer:
     """Send a request to the server of `url`; return its answer, whatever its status. Raise NoResponse, TimeoutError."""
-    connection = _connect(url, limits)
-    if url.is_secure:
-        connection = _start_tls(connection, url, limits, *tls(url.hostname if url.is_socket else _split_host(url)[0]))
+    connection = _connect_tls(url, limits, tls) if url.is_secure else _connect(url, limits)
     with connection:
         # A server that refuses a long body or a certificate answers without reading all. A timeout repeats below.
         with suppress(OSError):
@@ -137,19 +137,27 @@ def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limit
         raise NoResponse(dial_text(shown, error, network), is_connection=True) from None
 
 
-def _start_tls(plain: socket.socket, url: Url, limits: Limits, context: ssl.SSLContext, name: str) -> socket.socket:
+def _connect_tls(url: Url, limits: Limits, tls: TlsMaker) -> socket.socket:
     import ssl
 
-    try:
+    from etcdkit.transport.dial.handshake import handshake
+
+    def connect() -> Generator[Wait, None, socket.socket]:
+        yield from ()  # this socket blocks
+        plain = _connect(url, limits)
         plain.settimeout(_left(min(limits.head, limits.whole)))
-        return context.wrap_socket(plain, server_hostname=name)
+        return plain
+
+    context, name = tls(url.hostname if url.is_socket else _split_host(url)[0])
+    try:
+        next(handshake(connect, context, name, ["http/1.1"]))
+    except StopIteration as finished:
+        return cast(socket.socket, finished.value)
     except (ssl.SSLEOFError, ConnectionResetError):
         raise NoResponse("EOF") from None
     except ssl.SSLError as error:
-        if (other := getattr(error, "next_context", None)) is None:  # see `dial.context`
-            raise NoResponse(handshake_reason(error)) from None
-    other.set_alpn_protocols(["http/1.1"])
-    return _start_tls(_connect(url, limits), url, limits, other, name)
+        raise NoResponse(handshake_reason(error)) from None
+    raise AssertionError("the handshake of a blocking socket has yielded")
 
 
 class _Incoming(io.RawIOBase):

@@ -61,8 +61,6 @@ def fetch_page(text: str, path: str, context: ssl.SSLContext | None, *, seconds:
     def tls(host: str) -> tuple[ssl.SSLContext, str]:
         from etcdkit.client.tls import default_context
 
-        chosen = context or default_context()
-        chosen.set_alpn_protocols(["http/1.1"])  # gRPC clients share the context, and choose HTTP/2 at each connect
-        return chosen, host
+        return context or default_context(), host
 
     return exchange(url, HttpMessage("GET", path), limits=Limits(until, until, inf), tls=tls)

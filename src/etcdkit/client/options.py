@@ -37,12 +37,6 @@ class Options:
     user: bytes
     password: bytes = field(repr=False)
     ssl_context: ssl.SSLContext | None
-    # What `ssl_context` was made of.
-    ca: str
-    cert: str
-    key: str
-    key_password: Text | None = field(repr=False)
-    is_insecure: bool
     space: Space
     timeout: float | None
 
@@ -74,9 +68,14 @@ def make_options(
     namespace: Text,
     timeout: float | None,
     key_password: Text | None = None,
+    ssl_context: ssl.SSLContext | None = None,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
     """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
+    if ssl_context is not None and not hasattr(ssl_context, "wrap_socket"):
+        raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(ssl_context).__name__}")
+    if ssl_context is not None and (ca or cert or key or key_password):
+        raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
     is_insecure = False
     if endpoints is None:
 
@@ -86,14 +85,15 @@ def make_options(
         endpoints = variable("ENDPOINTS") or ENDPOINT_DEFAULT
         user = user or variable("USER")
         password = password or variable("PASSWORD")
-        ca, cert, key = ca or variable("CACERT"), cert or variable("CERT"), key or variable("KEY")
-        is_insecure = variable("INSECURE_SKIP_TLS_VERIFY") in TRUE_TEXTS
+        if ssl_context is None:
+            ca, cert, key = ca or variable("CACERT"), cert or variable("CERT"), key or variable("KEY")
+            is_insecure = variable("INSECURE_SKIP_TLS_VERIFY") in TRUE_TEXTS
     if isinstance(endpoints, str):
         endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
     name, secret = to_bytes(user or b""), to_bytes(password or b"")
     if not secret:
         name, _, secret = name.partition(b":")
-    context = None
+    context = ssl_context
     if ca or cert or is_insecure:
         context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(context is not None) for each in endpoints if each):
@@ -103,11 +103,6 @@ def make_options(
         user=name,
         password=secret,
         ssl_context=context,
-        ca=ca,
-        cert=cert,
-        key=key,
-        key_password=key_password,
-        is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
     )

@@ -6,10 +6,17 @@ import ssl
 
 from etcdkit.base.pem import read_pem
 from etcdkit.transport.dial.context import load_key_pair, make_context
+from etcdkit.transport.dial.standard_context import is_from_truststore
 
 
 def default_context(ca: str = "", *, verify: bool = True) -> ssl.SSLContext:
     """Return a context that trusts the authorities in the file `ca`, or those of the system. Raise OSError."""
+    if verify and not ca and is_from_truststore(ssl.SSLContext):
+        # The program wants truststore to find the system's CAs. Like a user's own context, it keeps its checks.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.hostname_checks_common_name = False
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        return context
     authorities = read_pem(ca) if ca else None
     try:
         if authorities and not authorities.content:

@@ -20,7 +20,7 @@ KEYS_PATH: Final = "/v2/keys/"
 def warn_of_v2_keys(access: ClusterAccess, log: AdminLog, endpoint: str) -> None:
     """Warn if the member lists v2 keys. One that does not serve the v2 API cannot be asked."""
     try:
-        answer = fetch_page(endpoint, KEYS_PATH, access.make_ssl_context(), seconds=ANSWER_SECONDS)
+        answer = fetch_page(endpoint, KEYS_PATH, access.ssl_context(), seconds=ANSWER_SECONDS)
     except (NoResponse, OSError):
         return
     if answer.status == HTTPStatus.UNAUTHORIZED:

@@ -42,7 +42,7 @@ class Survey:
     def __init__(self, access: ClusterAccess, facts: ClusterFacts) -> None:
         self._access = access
         self._facts = facts
-        self._context = access.make_ssl_context()  # for HTTP/1.1
+        self._context = access.ssl_context()  # for HTTP/1.1
         self._clients: dict[str, AsyncRpcClient] = {}
 
     async def run(self) -> None:

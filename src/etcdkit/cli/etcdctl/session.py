@@ -155,11 +155,10 @@ class Session(CommandSession):
     def ssl_context(self, side: str = "") -> ssl.SSLContext | None:
         """Return the TLS settings of the flags whose names begin with `side`, or None without TLS."""
         if side not in self._ssl_contexts:
-            self._ssl_contexts[side] = self.make_ssl_context(side)
+            self._ssl_contexts[side] = self._make_ssl_context(side)
         return self._ssl_contexts[side]
 
-    def make_ssl_context(self, side: str = "") -> ssl.SSLContext | None:
-        """Return the same settings, but new ones: gRPC connections change theirs."""
+    def _make_ssl_context(self, side: str = "") -> ssl.SSLContext | None:
         for name in () if side else ("cert", "key", "cacert"):
             if self.flags.is_given(name) and not self.flags.string(name):
                 raise Exit(BAD_ARGS, f"empty string is passed to --{name} option")

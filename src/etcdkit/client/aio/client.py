@@ -46,6 +46,8 @@ from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
+    import ssl
+
     from etcdkit.client.rpc.aio import AsyncRpcClient
     from etcdkit.client.rpc.aio_watch import AsyncWatcher
     from etcdkit.pb.rpc_pb2 import PutRequest
@@ -64,6 +66,7 @@ class AsyncClient:
         cert: str = "",
         key: str = "",
         key_password: Text | None = None,
+        ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
         timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
     ) -> None:
@@ -71,8 +74,10 @@ class AsyncClient:
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
 
         `ca`, `cert`, `key`: PEM files for TLS. Without `key_password`, that of an encrypted key is read from the
-        terminal or from standard input. `namespace` is put before all keys, and is not shown. `timeout`: seconds for
-        each request with all its repetitions; None: no limit. A call's own `timeout=` replaces it.
+        terminal or from standard input. `ssl_context` replaces these four, and alone decides which servers are trusted.
+
+        `namespace` is put before all keys, and is not shown. `timeout`: seconds for each request with all its
+        repetitions; None: no limit. A call's own `timeout=` replaces it.
         """
         options = make_options(
             endpoints,
@@ -82,6 +87,7 @@ class AsyncClient:
             cert=cert,
             key=key,
             key_password=key_password,
+            ssl_context=ssl_context,
             namespace=namespace,
             timeout=timeout,
         )

@@ -1,1 +1,1 @@
-"""What all that connect to a member share. No module here imports asyncio; only `context` and `chains` import ssl."""
+"""What all that connect to a member share. For a fast start, `lookup`, `reasons` and `steps` do not import ssl."""

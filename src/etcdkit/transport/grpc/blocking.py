@@ -22,11 +22,12 @@ from __future__ import annotations
 import _socket
 import socket
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
@@ -398,42 +399,48 @@ class BlockingChannel:
 
     def _look_up(self, *, waits_for_server: bool) -> Attempt:
         places = yield from dial.resolve(self.address)
-        return [self._attempt(*each, self._ssl_context, waits_for_server=waits_for_server) for each in places]
+        return [self._attempt(*each, waits_for_server=waits_for_server) for each in places]
 
-    def _attempt(self, family: int, place: Any, context: ssl.SSLContext | None, *, waits_for_server: bool) -> Steps:
+    def _open_socket(self, family: int, place: Any) -> Generator[Wait, None, socket.socket]:
         sock = socket.socket(family, socket.SOCK_STREAM)
-        session = Session(self._endpoint)
         try:
             yield from dial.connect(sock, place)
             if self._keepalive is not None and family != socket.AF_UNIX and hasattr(socket, "TCP_USER_TIMEOUT"):
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
                 milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
-            if context is not None:
-                context.set_alpn_protocols(["h2"])
-                sock = secure = context.wrap_socket(
-                    sock, server_hostname=self._server_hostname, do_handshake_on_connect=False
-                )
-                yield from dial.when_ready(sock, secure.do_handshake)
+        except BaseException:
+            sock.close()
+            raise
+        return sock
+
+    def _attempt(self, family: int, place: Any, *, waits_for_server: bool) -> Steps:
+        if self._ssl_context is None:
+            sock = yield from self._open_socket(family, place)
+        else:
+            from etcdkit.transport.dial.handshake import handshake  # it loads ssl
+
+            sock = yield from handshake(
+                lambda: self._open_socket(family, place), self._ssl_context, self._server_hostname, ["h2"]
+            )
+        session = Session(self._endpoint)
+        try:
             # A server that requires a client certificate may close the connection only now.
             session.connection_made(_SocketTransport(sock))
             if waits_for_server:
                 yield from _read_preface(sock, session)
             sock.setblocking(True)
-        except BaseException as error:
+        except BaseException:
             session.connection_lost(None)
             sock.close()
-            if (context := getattr(error, "next_context", None)) is None:  # see `dial.context`
-                raise
-            yield from self._attempt(family, place, context, waits_for_server=waits_for_server)
-        else:
-            self._sock, self._session = sock, session
+            raise
+        self._sock, self._session = sock, session
 
 
 def _read_preface(sock: socket.socket, session: Session) -> Steps:
     """Give the server's first bytes to the session. Raise NoPreface."""
     try:
-        data = yield from dial.when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))
+        data = yield from when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))
         if data:
             session.data_received(data)
     except OSError as error:

@@ -344,11 +344,11 @@ class Channel:
         """Return a session with the first address that answers. Raise OSError, UnicodeError."""
         hosts = [""] if self.address.unix_path else await find_addresses(self.address.host)
         if len(hosts) == 1:
-            return await self._open_at(hosts[0], self._ssl_context)
+            return await self._open_at(hosts[0])
         opened: list[Session] = []
 
         async def attempt(host: str) -> None:
-            opened.append(await self._open_at(host, self._ssl_context))
+            opened.append(await self._open_at(host))
 
         race = AsyncRace(attempt)
         try:
@@ -359,7 +359,7 @@ class Channel:
             for session in opened:
                 session.abort("another address has answered first")
 
-    async def _open_at(self, host: str, context: ssl.SSLContext | None) -> Session:
+    async def _open_at(self, host: str) -> Session:
         loop = asyncio.get_running_loop()
         if self._endpoint is None:
             self._endpoint = Endpoint(
@@ -372,19 +372,17 @@ class Channel:
                 connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
             )
         make = partial(_Opening, Session(self._endpoint), loop)
-        tls: dict[str, Any] = {}
-        if context is not None:
-            context.set_alpn_protocols(["h2"])
-            tls = {"ssl": context, "server_hostname": self._server_hostname}
-        try:
-            if self.address.unix_path:
-                _, opening = await loop.create_unix_connection(make, self.address.unix_path, **tls)
-            else:
-                _, opening = await loop.create_connection(make, host, self.address.port, **tls)
-        except OSError as error:
-            if context := getattr(error, "next_context", None):  # see `dial.context`
-                return await self._open_at(host, context)
-            raise
+        if self.address.unix_path:
+            connect: partial[Any] = partial(loop.create_unix_connection, path=self.address.unix_path)
+        else:
+            connect = partial(loop.create_connection, host=host, port=self.address.port)
+        opening: _Opening
+        if self._ssl_context is None:
+            _, opening = await connect(make)
+        else:
+            from etcdkit.transport.dial.aio_handshake import handshake  # it loads our X.509 reader
+
+            opening = await handshake(connect, make, self._ssl_context, self._server_hostname, ["h2"])
         return await opening.wait_session()
 
     def _check_keepalive(self) -> None:

@@ -5,26 +5,18 @@ from __future__ import annotations
 import errno
 import os
 import socket
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from contextlib import suppress
 from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
 
 if TYPE_CHECKING:
+    from etcdkit.transport.dial.steps import Wait
     from etcdkit.transport.grpc.client_call import Address
-    from etcdkit.transport.grpc.race import Steps, Wait
-
-Result = TypeVar("Result")
-
-# By name, because the ssl module is only loaded if TLS is used.
-_EVENT_OF_ERROR: Final = {
-    "BlockingIOError": EVENT_READ,
-    "SSLWantReadError": EVENT_READ,
-    "SSLWantWriteError": EVENT_WRITE,
-}
+    from etcdkit.transport.grpc.race import Steps
 
 
 class NoPreface(OSError):
@@ -64,18 +56,6 @@ def connect(sock: socket.socket, place: Any) -> Steps:
         raise OSError(number, os.strerror(number))
     if sock.family != socket.AF_UNIX:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-
-
-def when_ready(sock: socket.socket, step: Callable[[], Result]) -> Generator[Wait, None, Result]:
-    """Repeat a read or a TLS handshake until it needs no more waiting; return its result."""
-    while True:
-        try:
-            return step()
-        except OSError as error:
-            event = _EVENT_OF_ERROR.get(type(error).__name__)
-            if event is None:
-                raise
-        yield sock, event
 
 
 def succeeded() -> Steps:

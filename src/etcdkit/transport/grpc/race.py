@@ -7,12 +7,13 @@ The next attempt starts if one has failed, or if the last one has run for the st
 from __future__ import annotations
 
 import selectors
-import socket
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from math import inf
 from time import monotonic
 from typing import Final, Generic, TypeVar
+
+from etcdkit.transport.dial.steps import Wait
 
 # The value of RFC 8305: a server that is well has usually answered by then, so that one connection is enough.
 STAGGER_SECONDS: Final = 0.25
@@ -20,7 +21,6 @@ STAGGER_SECONDS: Final = 0.25
 CHECK_SECONDS: Final = 0.2
 
 Owner = TypeVar("Owner")
-Wait = tuple[socket.socket, int]  # a socket, and the event of `selectors` that the attempt waits for
 # It ends when it is connected, or raises OSError or UnicodeError. If it is closed before, it closes its socket.
 Steps = Generator[Wait, None, None]
 # The look-up of a name does not connect: it returns the attempts for its addresses, which are started next.

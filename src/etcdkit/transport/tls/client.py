@@ -10,11 +10,12 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
-from functools import cache
+from functools import partial
 from typing import Any, TypeVar
 
+from etcdkit.transport.dial.aio_handshake import handshake
 from etcdkit.transport.dial.context import WRONG_NAME
-from etcdkit.transport.dial.reasons import logged_reason
+from etcdkit.transport.dial.reasons import is_from_openssl, logged_reason
 from etcdkit.transport.host_names import connect_tcp
 from etcdkit.transport.tls.connection import TlsConnection
 from etcdkit.transport.tls.credentials import Credentials, TlsFilesError
@@ -49,43 +50,42 @@ class TlsClient:
 
         `seconds` limits `dial`. The handshake has a limit of its own, as in etcd.
         """
+        connect = partial(self._connect, dial, seconds)
         try:
-            context, alerts = self.credentials.client_context(), False
-        except TlsFilesError as failure:
-            raise HandshakeFailed(str(failure)) from None
-        make = cache(factory)  # the connection calls it first
-        while True:
-            connection = _Opening(self.loop, make, context, name, alerts=alerts)
+            context = self.credentials.client_context()
             try:
-                async with asyncio.timeout(seconds):
-                    await dial(lambda: connection)  # noqa: B023 (it is called before the loop goes on)
-                error = await connection.outcome
-            except BaseException:
-                connection.abort()
-                raise
-            if error is None:
-                return make()
-            if other := getattr(error, "next_context", None):  # see `dial.context`
-                context = other
-            elif getattr(error, "verify_code", None) == WRONG_NAME and not alerts:
-                alerts = True
-            else:
-                raise HandshakeFailed(logged_reason(error))
+                return await handshake(connect, factory, context, name)
+            except ssl.SSLCertVerificationError as error:
+                if error.verify_code != WRONG_NAME:
+                    raise
+            # Once more, so that the server can log why it is refused.
+            return await handshake(connect, factory, context, name, alerts=True)
+        except (TlsFilesError, ssl.SSLError) as error:
+            raise HandshakeFailed(logged_reason(error)) from None
+
+    async def _connect(
+        self, dial: _Dial, seconds: float | None, make: Callable[[], Any], *, ssl: ssl.SSLContext, server_hostname: str
+    ) -> None:
+        """Like `loop.create_connection`, but with a TlsConnection."""
+        connection = _Opening(self.loop, make, ssl, server_hostname)
+        try:
+            async with asyncio.timeout(seconds):
+                await dial(lambda: connection)
+            error = await connection.outcome
+        except BaseException:
+            connection.abort()
+            raise
+        if error is not None:
+            raise error if is_from_openssl(error) else HandshakeFailed(logged_reason(error))
 
 
 class _Opening(TlsConnection):
-    """With `alerts`, OpenSSL checks the name, too: only then the server gets an alert, and can log the reason."""
-
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, make: Callable[[], Any], context: ssl.SSLContext, host: str, alerts: bool
+        self, loop: asyncio.AbstractEventLoop, make: Callable[[], Any], context: ssl.SSLContext, host: str
     ) -> None:
         super().__init__(loop, make)
         self.outcome: asyncio.Future[BaseException | None] = loop.create_future()
-        context.check_hostname = alerts
-        try:
-            self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
-        finally:
-            context.check_hostname = False
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)

@@ -301,6 +301,8 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
     def get_extra_info(self, name: str, default: Any = None) -> Any:
         if name == "sslcontext" and self._tls is not None:  # by this, uvicorn and asyncio's streams recognize TLS
             return self._tls.context
+        if name == "ssl_object":
+            return self._tls
         if name == "common_name" and self._tls is not None:
             certificate = self._tls.getpeercert()
             return common_name(certificate) if certificate else default

@@ -26,7 +26,7 @@ import ssl
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from etcdkit.base.certificate_expiry import find_bundle_expiry, find_first_expiry
 from etcdkit.base.log import log_info, log_warn
@@ -196,7 +196,7 @@ class Credentials:
     def _make_client(self, pair: KeyPair | None, authorities: PemFile | None, alpn: Sequence[str]) -> ClientContext:
         context = make_context(authorities, verify=not self.settings.is_self_signed)
         for each in context.with_fallbacks():
-            each.check_server = self._check_server
+            each.check_allowed = self._check_server
             self._set_common(each)
             if alpn:
                 each.set_alpn_protocols(alpn)
@@ -253,13 +253,13 @@ class _FromFiles(Generic[ValueT]):
         return self.value
 
 
-class _CurrentContext(ssl.SSLContext):
+class _CurrentContext(ClientContext):
     """Each connection is made by the context that `find` returns then. Settings of this object have no effect."""
 
-    find: Callable[[], ssl.SSLContext]
+    find: Callable[[], ClientContext]
 
-    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        return self.find().wrap_bio(*arguments, **options)
+    def with_fallbacks(self) -> list[ClientContext]:
+        return self.find().with_fallbacks()
 
 
 def _check_settings(settings: TlsSettings) -> None:

@@ -10,7 +10,9 @@ from typing import Final, NamedTuple
 from etcdkit.base.x509 import SERVER_AUTH, X509Fields, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER, WRONG_NAME, ClientContext, load_key_pair
+from etcdkit.transport.dial.handshake import check_server, configured
 from etcdkit.transport.dial.names import is_name_valid, mismatch_text
+from etcdkit.transport.dial.standard_context import StandardContext
 from etcdkit.transport.tls.files import KeyPair
 
 # OpenSSL's codes.
@@ -33,7 +35,7 @@ def find_own_fault(
     client: ClientContext, pair: KeyPair, authorities: bytes, hosts: Sequence[str]
 ) -> CertificateFault | None:
     """Return why `client`, which trusts `authorities`, refuses a server with this pair. Expiry has its own warning."""
-    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server = StandardContext(ssl.PROTOCOL_TLS_SERVER)
     load_key_pair(server, pair.cert, pair.key, b"")
     errors = (_shake(each, server, hosts) for each in client.with_fallbacks())
     error = min(errors, key=lambda each: each is not None and each.verify_code in WRONG_ISSUER)
@@ -54,10 +56,13 @@ def find_own_fault(
 
 def _shake(client: ssl.SSLContext, server: ssl.SSLContext, hosts: Sequence[str]) -> ssl.SSLCertVerificationError | None:
     there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
-    near, far = client.wrap_bio(back, there), server.wrap_bio(there, back, server_side=True)
+    with configured(client, ()):
+        near, far = client.wrap_bio(back, there), server.wrap_bio(there, back, server_side=True)
     for side in (near, far) * 3:  # TLS 1.2 needs the third round
         try:
             side.do_handshake()
+            if side is near:
+                check_server(client, near)
         except ssl.SSLCertVerificationError as error:
             if error.verify_code != WRONG_NAME:  # no host was given, so a valid chain ends with this code
                 return error

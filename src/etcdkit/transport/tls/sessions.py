@@ -22,13 +22,14 @@ from typing import Final
 
 from etcdkit.base.x509 import CLIENT_AUTH
 from etcdkit.transport.dial.chains import check_chain, read_chains
+from etcdkit.transport.dial.standard_context import StandardContext
 from etcdkit.transport.tls.connection import TlsRefused
 
 # Different client certificates that one context remembers, in about 3 MB. Then it is replaced.
 CERTIFICATES_MAX: Final = 10_000
 
 
-class ServerContext(ssl.SSLContext):
+class ServerContext(StandardContext):
     """See the top of the file."""
 
     def __init__(self, protocol: int) -> None:

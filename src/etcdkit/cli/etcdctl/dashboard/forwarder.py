@@ -53,7 +53,7 @@ class Forwarder:
                 yield message
 
     async def read_metrics(self, member: rpc.Member) -> str:
-        address, context = await self._address_of(member), self._session.make_ssl_context()
+        address, context = await self._address_of(member), self._session.ssl_context()
         try:
             answer = await asyncio.to_thread(fetch_metrics, address, context, seconds=LOOK_SECONDS_MAX)
         except NoMetrics:
