@@ -11,11 +11,13 @@ from __future__ import annotations
 import errno
 import functools
 import os
+import re
 import signal
 import socket
 import struct
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Set
+from contextlib import suppress
 from typing import Final
 
 if sys.platform != "win32":
@@ -116,6 +118,31 @@ def set_user_timeout(sock: socket.socket, milliseconds: int) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
 
 
+def find_port_owners(ports: Set[int], pids: Mapping[str, int]) -> dict[int, str]:
+    """Return, by TCP port of 127.0.0.1, which of the processes has the socket. No entry if none of them has."""
+    if not IS_LINUX:
+        return {port: name for name, pid in pids.items() for port in _list_ports_by_lsof(pid) if port in ports}
+    with open("/proc/net/tcp") as table:
+        # Local port and inode. The bytes of the address are in reverse order.
+        found = re.findall(r"(?m)^ *\d+: 0100007F:(\w{4}) (?:\S+ +){7}(\d+)", table.read())
+    sockets = {f"socket:[{inode}]": int(port, 16) for port, inode in found if int(port, 16) in ports}
+    return {sockets[link]: name for name, pid in pids.items() for link in _list_descriptors(pid) if link in sockets}
+
+
+def _list_descriptors(pid: int) -> list[str]:
+    links = []
+    with suppress(OSError):  # the process has ended
+        for number in os.listdir(f"/proc/{pid}/fd"):
+            with suppress(OSError):  # closed meanwhile
+                links.append(os.readlink(f"/proc/{pid}/fd/{number}"))
+    return links
+
+
+def _list_ports_by_lsof(pid: int) -> list[int]:
+    listing = _read_output("lsof", "-nP", "-a", "-p", str(pid), "-iTCP", "-Fn")
+    return [int(port) for port in re.findall(r"(?m)^n127\.0\.0\.1:(\d+)", listing)]
+
+
 # -- processes
 
 
@@ -135,3 +162,24 @@ def count_open_files() -> int:
 def list_linux_signals() -> list[int]:
     """Return the signals that end a process by default, and that macOS does not have."""
     return [signal.SIGPWR, *range(signal.SIGRTMIN, signal.SIGRTMAX + 1)] if IS_LINUX else []
+
+
+def is_stopped(pid: int) -> bool:
+    """Return whether SIGSTOP has stopped all threads of a process. The fallback sees only the process as a whole."""
+    if not IS_LINUX:
+        return _read_output("ps", "-o", "state=", "-p", str(pid)).strip().startswith("T")
+    try:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with open(f"/proc/{pid}/task/{thread}/stat") as stat:
+                if stat.read().rpartition(")")[2].split()[0] not in "TZX":
+                    return False
+    except (FileNotFoundError, ProcessLookupError):  # a thread has ended meanwhile
+        return False
+    return True
+
+
+def _read_output(*command: str) -> str:
+    """The exit status is ignored: lsof and ps also fail if they only find nothing."""
+    import subprocess
+
+    return subprocess.run(command, capture_output=True, text=True, check=False).stdout

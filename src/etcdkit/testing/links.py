@@ -14,8 +14,8 @@ from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future
 from typing import Any, Final, TypeVar
 
+from etcdkit.base.system import find_port_owners
 from etcdkit.testing.ports import HOST
-from etcdkit.testing.sockets import find_owners
 
 READ_BYTES: Final = 64 * 1024
 # How a new member asks another one for the members of its cluster.
@@ -100,7 +100,7 @@ class Links:
 
     def _find_sources(self) -> None:
         unknown = [connection for connection in self._tasks.values() if connection.source is None]
-        owners = find_owners({connection.port for connection in unknown}, self._find_pids())
+        owners = find_port_owners({connection.port for connection in unknown}, self._find_pids())
         for connection in unknown:
             connection.source = owners.get(connection.port, "")
 

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
+from etcdkit.base.system import find_port_owners
 from etcdkit.testing.ports import HOST, free_port
 from etcdkit.testing.process import LOOK_SECONDS, Process
 from etcdkit.testing.program import Program
-from etcdkit.testing.sockets import find_owners
 from etcdkit.testing.target import Target
 
 # Only ends a start that hangs: on a busy machine it may take many times longer than usual.
@@ -166,7 +166,7 @@ class EtcdMember:
     def _owns_port(self) -> bool:
         """Whether it is this member that listens. Another program may have taken the port in the last moment."""
         port = int(self.endpoint.partition(":")[2])
-        return port in find_owners({port}, {self.name: self.pid})
+        return port in find_port_owners({port}, {self.name: self.pid})
 
     def _end_of_log(self) -> str:
         lines = self.log.splitlines()[-LOG_LINES_SHOWN:]

@@ -15,6 +15,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from etcdkit.base.system import is_stopped
+
 # The pause between two looks at a process.
 LOOK_SECONDS: Final = 0.005
 
@@ -48,21 +50,11 @@ class Process:
     def pause(self) -> None:
         """Stop it as a machine that hangs; return when all its threads stand still."""
         self.send_signal(signal.SIGSTOP)
-        while self.poll() is None and not self._is_paused():
+        while self.poll() is None and not is_stopped(self.pid):
             time.sleep(LOOK_SECONDS)
 
     def resume(self) -> None:
         self.send_signal(signal.SIGCONT)
-
-    def _is_paused(self) -> bool:
-        try:
-            states = [path.read_text().rpartition(")")[2].split()[0] for path in self._threads()]
-        except FileNotFoundError:  # a thread has ended meanwhile
-            return False
-        return all(state in "TZX" for state in states)
-
-    def _threads(self) -> list[Path]:
-        return sorted(Path(f"/proc/{self.pid}/task").glob("*/stat"))
 
 
 class _Launcher:

@@ -8,8 +8,17 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
+
 from etcdkit.testing.process import Process
 from tests.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.needs("ps")
+
+
+def read_state(pid):
+    """Return the letter of its state; nothing if there is no such process."""
+    return subprocess.run(["ps", "-o", "state=", "-p", str(pid)], capture_output=True, text=True).stdout.strip()[:1]
 
 
 def wait_code(process: Process) -> int:
@@ -34,7 +43,7 @@ def test_output_and_exit_code_are_known(tmp_path: Path) -> None:
 def test_a_process_stands_still_until_it_is_resumed(tmp_path: Path) -> None:
     process = Process(["/bin/cat", "/dev/zero"], Path("/dev/null"))
     process.pause()
-    state = Path(f"/proc/{process.pid}/stat").read_text().split()[2]
+    state = read_state(process.pid)
     assert (state, process.poll()) == ("T", None)
     process.resume()
     process.kill()
@@ -59,6 +68,6 @@ def test_no_process_outlives_the_tests() -> None:
     assert tests.returncode == -signal.SIGKILL
     pid = int(tests.stdout)
     until = time.monotonic() + PATIENCE_SECONDS
-    while Path(f"/proc/{pid}").exists() and time.monotonic() < until:
+    while read_state(pid) and time.monotonic() < until:
         time.sleep(0.001)
-    assert not Path(f"/proc/{pid}").exists()
+    assert not read_state(pid)

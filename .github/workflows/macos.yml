@@ -1,0 +1,33 @@
+# What developers need on macOS: the installation, the pytest fixtures and a member.
+name: macOS
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: brew install libnghttp2
+      - name: Install
+        env:
+          # Homebrew's library has only the machine's own architecture.
+          ARCHFLAGS: -arch arm64
+        run: |
+          python -m venv .venv
+          CPATH="$(brew --prefix)/include" LIBRARY_PATH="$(brew --prefix)/lib" .venv/bin/pip install '.[test]'
+      - run: >-
+          .venv/bin/python -m pytest tests/unit/base/test_system.py
+          tests/unit/testing/test_{cluster,member,process,server}.py
