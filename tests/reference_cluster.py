@@ -31,6 +31,7 @@ from etcdkit.pb import rpc_pb2 as pb
 from tests.certificates import Tls, make_tls
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
 from tests.reference import (
     START_ATTEMPTS_MAX,
     RunningEtcd,
@@ -43,6 +44,8 @@ from tests.reference import (
 from tests.small_disk import SmallDisk, small_disk
 
 ROOT = b"root"
+# A longer one would delay the first election, which takes about a quarter of it.
+STEADY_FLAG = "--election-timeout=4000"
 
 
 class ClusterMember:
@@ -157,7 +160,7 @@ class RunningCluster:
 
     def client(self, *members: ClusterMember, timeout: float = PATIENCE_SECONDS) -> RpcClient:
         """Return a client of these members, or of all. If there is a password, it is root."""
-        return RpcClient(
+        return patient_client(
             [member.client_url for member in members or self.members],
             ssl_context=self.tls.context() if self.tls else None,
             user=ROOT if self.password else b"",
@@ -302,7 +305,9 @@ class RunningCluster:
     def stop(self) -> None:
         """End all members: everybody is told first, for a leader hands over before it goes."""
         for member in self.members:
-            if member.running is not None and member.running.process.poll() is None:
+            if STEADY_FLAG in member.flags and not member.is_ours:
+                member.kill()  # A leader would wait 13 s for a successor that stops, too.
+            elif member.running is not None and member.running.process.poll() is None:
                 member.running.process.terminate()
                 member.running.resume()
         with self._mounts, ExitStack() as stack:  # Each one is stopped, also if another one fails.
@@ -328,6 +333,7 @@ def start_reference_cluster(
     environment: Mapping[str, str] | None = None,
     tls: bool | Tls = False,
     password: str = "",
+    steady: bool = False,
     hung: str = "",
     small_disk: tuple[str, int] | None = None,
 ) -> RunningCluster:
@@ -337,11 +343,14 @@ def start_reference_cluster(
     binaries     replace the real etcd member by member; `own_flags` follow `flags` member by member
     tls          https for clients and peers, with the certificates of `make_tls` or the given ones
     password     turns authentication on, with the user root
+    steady       for a test in which no leader fails: a long election timeout, so that a busy machine causes no
+                 election. The shortest lease then lasts 6 s, and upstream members are killed at the end
     hung         the name of a member that is paused once all serve; it may have been the leader
     small_disk   the name of a member, and the size in bytes of the disk with its data: `cluster.disk`
     """
     chosen = make_tls(tmp_path) if tls is True else tls or None
     cluster = RunningCluster(tmp_path, token=cluster_token, tls=chosen, password=password, environment=environment)
+    flags = [STEADY_FLAG, *flags] if steady else flags
     programs = [
         (binaries[at] if at < len(binaries) else None, [*flags, *(own_flags[at] if own_flags else ())])
         for at in range(size)

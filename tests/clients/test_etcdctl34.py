@@ -19,7 +19,7 @@ def find_etcdctl() -> Path | None:
 
 def test_commands_for_the_whole_cluster(tmp_path: Path) -> None:
     program = need("etcd34", find_etcdctl)
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
+    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
         urls = [member.client_url for member in cluster.members]
 
         def rows(*arguments: str) -> list[list[str]]:

@@ -9,13 +9,13 @@ from pathlib import Path
 import yaml
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.request import watch_request
 from tests.clients.machine import find_program, need
 from tests.clients.prometheus import Prometheus, hasten
 from tests.compat.test_contrib import RULES, panel_expressions
 from tests.ours import ours_binary
 from tests.patience import wait_until
+from tests.patient_client import patient_client
 from tests.reference_cluster import start_reference_cluster
 
 # They say that the machine is slow, which one full of tests may be.
@@ -25,7 +25,7 @@ CALLS_PAUSE_SECONDS = 0.05
 
 def use(endpoints: list[str], stop: threading.Event) -> None:
     """Do a little of everything, an error of the caller's included."""
-    with RpcClient(endpoints) as client, client.watch(watch_request(b"key")):
+    with patient_client(endpoints) as client, client.watch(watch_request(b"key")):
         number = 0
         while not stop.wait(CALLS_PAUSE_SECONDS):
             number += 1

@@ -11,16 +11,16 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import MAINTENANCE_ALARM
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.test_etcdctl_real import OURS, Outcome, level, real
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
 
 def test_failures_are_counted_alike_and_an_interrupt_ends_the_load(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as server, RpcClient([server.endpoint]) as client:
+    with start_reference_etcd(tmp_path) as server, patient_client([server.endpoint]) as client:
         member = client.cluster.member_list().members[0].ID
         alarm = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=member, alarm=rpc.NOSPACE)
         client.call(MAINTENANCE_ALARM, alarm)

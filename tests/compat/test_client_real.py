@@ -17,6 +17,7 @@ from etcdkit.client.rpc.request import compare, put_request, range_request, watc
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_async_client, patient_client
 from tests.reference import RunningEtcd, clean_environment, free_port, reference_binary, start_reference_etcd
 
 
@@ -27,7 +28,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
 
 
 def test_kv_of_the_synchronous_client(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         client.kv.put(b"kv/a", b"1")
         assert client.kv.put(b"kv/a", b"2", prev_kv=True).prev_kv.value == b"1"
         client.kv.put(b"kv/b", b"3")
@@ -40,7 +41,7 @@ def test_kv_of_the_synchronous_client(server: RunningEtcd) -> None:
 
 
 def test_txn_takes_the_branch_that_holds(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         fresh = compare("create", b"txn", "=", 0)
         first, second = (client.kv.txn([fresh], [put_request(b"txn", b"v")], [range_request(b"txn")]) for _ in "12")
         assert (first.succeeded, second.succeeded) == (True, False)
@@ -48,7 +49,7 @@ def test_txn_takes_the_branch_that_holds(server: RunningEtcd) -> None:
 
 
 def test_compaction_forgets(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         before = client.kv.put(b"compact", b"1").header.revision
         client.kv.compact(client.kv.put(b"compact", b"2").header.revision, physical=True)
         with pytest.raises(Compacted):
@@ -60,7 +61,7 @@ def test_compaction_forgets(server: RunningEtcd) -> None:
 
 
 def test_leases_live_and_end(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         lease = client.lease.grant(60).ID
         client.kv.put(b"leased", b"v", lease=lease)
         assert client.lease.keep_alive_once(lease).TTL == 60
@@ -74,7 +75,7 @@ def test_leases_live_and_end(server: RunningEtcd) -> None:
 
 
 def test_maintenance_asks_the_member(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         assert client.maintenance.status().version == "3.5.1"
         assert client.maintenance.hash_kv().hash
         assert not client.maintenance.alarms().alarms
@@ -86,7 +87,7 @@ def test_maintenance_asks_the_member(server: RunningEtcd) -> None:
 
 
 def test_watch_delivers_and_reports_progress(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         revision = client.kv.put(b"watched", b"1").header.revision
         with client.watch(watch_request(b"watched", start_revision=revision)) as watcher:
             seen = watcher.read(PATIENCE_SECONDS)
@@ -99,7 +100,7 @@ def test_watch_delivers_and_reports_progress(server: RunningEtcd) -> None:
 
 
 def test_a_dead_endpoint_is_passed_over(server: RunningEtcd) -> None:
-    with RpcClient([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
+    with patient_client([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
         assert [client.kv.get(b"k").header.cluster_id > 0 for _ in range(4)] == [True] * 4
 
 
@@ -133,7 +134,7 @@ def test_no_endpoints_are_refused() -> None:
 def test_watch_goes_on_after_the_server_came_back(tmp_path: Path) -> None:
     ports = (free_port(), free_port())
     first = _start(tmp_path, ports)
-    with RpcClient([first.endpoint]) as client:
+    with patient_client([first.endpoint]) as client:
         revision = client.kv.put(b"k", b"1").header.revision
         with client.watch(watch_request(b"k", start_revision=revision)) as watcher:
             one = watcher.read(PATIENCE_SECONDS)
@@ -150,19 +151,19 @@ def test_a_void_token_is_renewed(tmp_path: Path) -> None:
     with _start(tmp_path, ports) as running:
         for words in ("user add root:pw", "user grant-role root root", "auth enable"):
             _etcdctl(running, words)
-        with RpcClient([running.endpoint], user=b"root", password=b"pw") as client:
+        with patient_client([running.endpoint], user=b"root", password=b"pw") as client:
             client.kv.put(b"k", b"1")
             running.stop()
             with _start(tmp_path, ports):
                 assert client.kv.get(b"k", timeout=PATIENCE_SECONDS).kvs[0].value == b"1"
-                with RpcClient([running.endpoint], user=b"root", password=b"wrong") as wrong:
+                with patient_client([running.endpoint], user=b"root", password=b"wrong") as wrong:
                     with pytest.raises(EtcdError, match="authentication failed, invalid user ID or password"):
                         wrong.kv.get(b"k")
 
 
 def test_the_asynchronous_client_does_the_same(server: RunningEtcd) -> None:
     async def use() -> None:
-        async with AsyncRpcClient([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
+        async with patient_async_client([f"127.0.0.1:{free_port()}", server.endpoint]) as client:
             revision = (await client.kv.put(b"async", b"1")).header.revision
             answers = await asyncio.gather(*(client.kv.get(b"async") for _ in range(20)))
             assert {answer.kvs[0].value for answer in answers} == {b"1"}

@@ -19,9 +19,9 @@ from typing import Final
 import pytest
 
 from etcdkit.base.errors import LeaseNotFound
-from etcdkit.client.rpc.client import RpcClient
 from tests.compat.test_etcdctl_real import OURS, Line, Outcome, real, run
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 
 
@@ -81,7 +81,7 @@ def mask(output: bytes) -> bytes:
 
 def wait_queue(server: RunningEtcd, name: str, count: int) -> None:
     """Return when `count` processes hold or wait."""
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         wait_until(
             lambda: client.kv.get(f"{name}/".encode(), prefix=True, count_only=True).count == count,
             f"{count} in the queue",
@@ -180,7 +180,7 @@ def test_the_command_learns_the_revision_of_the_lock(own_server: RunningEtcd) ->
 
 
 def test_the_lease_outlives_the_command(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         for command in (real(), OURS):
             before = {lease.ID for lease in client.lease.leases().leases}
             assert run(command, Line("lock h true"), server.endpoint).code == 0
@@ -190,7 +190,7 @@ def test_the_lease_outlives_the_command(server: RunningEtcd) -> None:
 def test_a_lost_lease_ends_the_lock(server: RunningEtcd) -> None:
     text = "lock g/{} --ttl=2"
     with Running(real(), server, text.format(1)) as theirs, Running(OURS, server, text.format(2)) as ours:
-        with RpcClient([server.endpoint]) as client:
+        with patient_client([server.endpoint]) as client:
             for running in (theirs, ours):
                 lease_id = int(running.read(2)[0].rpartition(b"/")[2], 16)
                 with suppress(LeaseNotFound):  # on a busy machine it may have expired already
@@ -208,7 +208,7 @@ def test_listeners_see_every_leader_and_every_proposal(own_server: RunningEtcd) 
         with Running(real(), server, listen) as theirs, Running(OURS, server, listen) as ours:
             seen = theirs.read(1)
             assert ours.read(1) == seen
-            with RpcClient([server.endpoint]) as client:
+            with patient_client([server.endpoint]) as client:
                 client.kv.put(key.rstrip(), b"changed")
             seen = theirs.read(1)
             assert ours.read(1) == seen

@@ -99,7 +99,9 @@ def is_settled(shown: Shown) -> bool:
 def observe(folder: Path, *, size: int, ours: bool) -> list[Shown]:
     folder.mkdir()
     binaries = [ours_binary("etcd")] * size if ours else ()
-    with start_reference_cluster(folder, size, binaries=binaries, flags=("--metrics=extensive",)) as cluster:
+    with start_reference_cluster(
+        folder, size, binaries=binaries, flags=("--metrics=extensive",), steady=size > 1
+    ) as cluster:
         play(cluster)
         wait_until(lambda: all(is_settled(scrape(member)) for member in cluster.members))
         return [scrape(member) for member in cluster.members]

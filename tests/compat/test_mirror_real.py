@@ -17,6 +17,7 @@ from etcdkit.client.rpc.request import delete_request, put_request, watch_reques
 from etcdkit.pb import kv_pb2
 from tests.compat.test_etcdctl_real import OURS, real
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, clean_environment, free_port, start_reference_etcd
 
 PREFIXES: Final = (b"real/", b"ours/")
@@ -85,8 +86,8 @@ def test_the_same_transactions_arrive_in_the_same_order(tmp_path: Path) -> None:
     with (
         Server(tmp_path / "source") as source,
         Server(tmp_path / "destination") as destination,
-        RpcClient([source.running.endpoint]) as near,
-        RpcClient([destination.running.endpoint]) as far,
+        patient_client([source.running.endpoint]) as near,
+        patient_client([destination.running.endpoint]) as far,
     ):
         for key in (b"a/2", b"a/1", b"b/1"):
             near.kv.put(key, b"first")

@@ -106,7 +106,7 @@ def test_what_only_go_cannot_parse_does_not_enter_the_log(tmp_path: Path) -> Non
         ("Auth/UserAdd", key + key_as_number + field(2, b"secret")),
     ]
     binaries = [binary_of(OURS), go_etcd("3.5.36") / "etcd"]
-    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"]) as cluster:
+    with start_reference_cluster(tmp_path, 2, binaries=binaries, flags=["--bcrypt-cost=4"], steady=True) as cluster:
         ours, real = cluster.members
         with Client(ours.endpoint) as client, Client(real.endpoint) as witness:
             for method, request in requests:

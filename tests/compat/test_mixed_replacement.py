@@ -18,12 +18,12 @@ from typing import Final
 
 import pytest
 
-from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.sim.linearizability import check_history
 from tests.compat.mixed import OURS, REAL, binary_of, promote, remove_member, start_mixed_cluster, wait_agreed
 from tests.e2e.clusters.clients import PREFIX, Clients
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_async_client
 from tests.reference_cluster import RunningCluster
 
 CLIENTS_PER_MEMBER: Final = 2
@@ -97,7 +97,7 @@ async def _written(endpoint: str, last_revision: int) -> list[int]:
     """Return the numbers of the operations that took effect, in their order, as one member tells them."""
     numbers: list[int] = []
     revision = 0
-    async with asyncio.timeout(PATIENCE_SECONDS), AsyncRpcClient([endpoint]) as client:
+    async with asyncio.timeout(PATIENCE_SECONDS), patient_async_client([endpoint]) as client:
         watcher = client.watch(watch_request(PREFIX, prefix=True, start_revision=1))
         while revision < last_revision:
             response = await watcher.read()

@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from etcdkit.client.rpc.client import RpcClient
 from tests.compat.mixed import (
     OURS,
     REAL,
@@ -23,6 +22,7 @@ from tests.compat.mixed import (
     wait_read,
 )
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.patient_client import patient_client
 from tests.reference_cluster import ClusterMember, RunningCluster
 
 SNAPSHOT_COUNT: Final = 100
@@ -40,7 +40,7 @@ def _catch_up(cluster: RunningCluster, leader: ClusterMember, away: ClusterMembe
     rest = [member for member in cluster.members if member is not away]
     move_leader_among(cluster, rest, leader)
     put_many([member.endpoint for member in rest], ENTRIES_AWAY)
-    with RpcClient([leader.endpoint]) as client:
+    with patient_client([leader.endpoint]) as client:
         client.kv.put(b"after", away.name.encode())
     assert _snapshots_received(away) == 0
     away.restart(wait=False)
@@ -68,7 +68,7 @@ def _snapshots_received(member: ClusterMember) -> int:
 def test_each_kind_catches_up_by_a_snapshot_of_the_other(tmp_path: Path) -> None:
     with start_mixed_cluster(tmp_path, (REAL, OURS, REAL), flags=FLAGS) as cluster:
         real, ours, other = cluster.members
-        with RpcClient([real.endpoint]) as client:
+        with patient_client([real.endpoint]) as client:
             client.lease.grant(600, 7)
             client.kv.put(b"leased", b"1", lease=7)
             client.kv.put(b"gone", b"1")
@@ -77,11 +77,11 @@ def test_each_kind_catches_up_by_a_snapshot_of_the_other(tmp_path: Path) -> None
         _catch_up(cluster, leader=ours, away=other)
         _catch_up(cluster, leader=real, away=ours)
 
-        with RpcClient([ours.endpoint]) as client:  # what came by the snapshot works
+        with patient_client([ours.endpoint]) as client:  # what came by the snapshot works
             client.lease.revoke(7)
         wait_agreed(cluster.members)
         for member in cluster.members:
-            with RpcClient([member.endpoint]) as client:
+            with patient_client([member.endpoint]) as client:
                 assert client.kv.get(b"leased", serializable=True).count == 0
 
 
@@ -154,7 +154,7 @@ def test_v2_keys_of_real_members_live_in_ours_too(tmp_path: Path) -> None:
         other.stop()
         move_leader_among(cluster, [real, ours], ours)
         put_many([real.endpoint, ours.endpoint], ENTRIES_AWAY)
-        with RpcClient([ours.endpoint]) as client:
+        with patient_client([ours.endpoint]) as client:
             client.kv.put(b"after", b"1")
         other.restart(wait=False)
         wait_read(other, b"after", b"1")

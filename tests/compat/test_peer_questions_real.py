@@ -207,7 +207,7 @@ class ClusterMembership:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
     """Three members that hold the history of `write_history`."""
-    with start_reference_cluster(tmp_path_factory.mktemp("cluster"), 3) as running:
+    with start_reference_cluster(tmp_path_factory.mktemp("cluster"), 3, steady=True) as running:
         with Client(running.members[0].endpoint) as client:
             write_history(client)
         yield running
@@ -296,7 +296,7 @@ def test_real_members_and_ours_hash_the_same_history_alike(cluster: RunningClust
 
 
 def test_a_real_leader_refuses_promotions(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3) as cluster:
+    with start_reference_cluster(tmp_path, 3, steady=True) as cluster:
         ids, leader = cluster.member_ids(), cluster.leader()
         cluster.add_member(learner=True, start=False)
         listed = [line.split(", ") for line in cluster.ctl("member", "list").splitlines()]
@@ -473,7 +473,7 @@ KINDS: Final = {"ours": (1, 1, 1), "mixed": (0, 1, 0), "mostly ours": (1, 0, 1)}
 @pytest.mark.parametrize("kinds", KINDS.values(), ids=KINDS)
 def test_leases_are_kept_alive_through_every_member_whoever_leads(tmp_path: Path, kinds: tuple[int, ...]) -> None:
     binaries = [ours_binary("etcd") if is_ours else None for is_ours in kinds]
-    with start_reference_cluster(tmp_path, 3, binaries=binaries) as cluster, ExitStack() as stack:
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, steady=True) as cluster, ExitStack() as stack:
         clients = [stack.enter_context(Client(member.endpoint)) for member in cluster.members]
         write_history(clients[0])
         ids = cluster.member_ids()

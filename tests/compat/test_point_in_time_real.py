@@ -29,6 +29,7 @@ from etcdkit.client.rpc.request import Operation, delete_request, put_request
 from tests.compat.test_backup_real import ctl
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, start_reference_etcd
 
 # `make round-trip` sets it: all numbers, instead of a third of the writes and a fifth of the restores.
@@ -179,7 +180,7 @@ def test_a_member_starts_from_it(saved: tuple[Path, Notes], served_by: str, tmp_
     binary = None if served_by == "real" else ours_binary("etcd")
 
     with start_reference_etcd(tmp_path, data_dir=data_dir, binary=binary) as server:
-        with RpcClient([server.endpoint]) as client:
+        with patient_client([server.endpoint]) as client:
             found = client.kv.get(b"", prefix=True)
             leased = {kv.key for kv in found.kvs if kv.lease}
             [lease] = client.lease.leases().leases

@@ -2,10 +2,10 @@
 
 import shutil
 
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.server.upkeep.quota_warning import NEAR_TEXT
 from tests.ours import ours_binary
 from tests.patience import wait_until
+from tests.patient_client import patient_client
 from tests.reference_cluster import start_reference_cluster
 
 # 100 values of 4,200 bytes take about 0.85 MB here.
@@ -16,7 +16,7 @@ def test_after_etcds_directory_and_after_a_snapshot_of_the_leader(tmp_path):
     ours = ours_binary("etcd")
     with start_reference_cluster(tmp_path, 1) as cluster:
         (first,) = cluster.members
-        with RpcClient([first.endpoint]) as client:
+        with patient_client([first.endpoint]) as client:
             for number in range(100):
                 client.kv.put(b"key%d" % number, bytes(4200))
         first.stop()

@@ -8,9 +8,9 @@ from etcdkit.cli.common import usage_report
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdctl.main import run as etcdctl
 from etcdkit.cli.etcdutl.main import run as etcdutl
-from etcdkit.client.rpc.client import RpcClient
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
+from tests.patient_client import patient_client
 from tests.reference import reference_binary, start_reference_etcd
 
 ODD = b"\x1b[2J \xff\n\\\xc3\xa4"
@@ -28,7 +28,10 @@ def test_a_member_its_snapshot_and_its_directory_agree(whose, tmp_path, capsys, 
         assert program([*map(str, words)]) == 0
         return capsys.readouterr().out
 
-    with start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member, RpcClient([member.endpoint]) as client:
+    with (
+        start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
+        patient_client([member.endpoint]) as client,
+    ):
         at = f"--endpoints={member.endpoint}"
         assert output(etcdctl, at, "usage").splitlines()[1].split() == "0 0 B 0% total at revision 1".split()
         for key, size in [(b"/a/x/1", 94), (b"/a/x/1", 194), (b"/a/y/1", 44), (b"/gone/1", 993), (ODD, 0)]:
@@ -96,7 +99,10 @@ def test_it_says_when_history_fills_the_store(whose, tmp_path, capsys):
         assert etcdctl([f"--endpoints={member.endpoint}", "usage"]) == 0
         return "old revisions fill it" in capsys.readouterr().err
 
-    with start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member, RpcClient([member.endpoint]) as client:
+    with (
+        start_reference_etcd(tmp_path, binary=PROGRAMS[whose]()) as member,
+        patient_client([member.endpoint]) as client,
+    ):
         for number in range(20):
             client.kv.put(b"/a/%d" % number, bytes(100_000))
         client.maintenance.defragment()  # so that the size is that of all puts

@@ -64,7 +64,7 @@ def start(server):
 
 
 def put(server, *pairs):
-    with server.client() as client:
+    with server.client(timeout=PATIENCE_SECONDS) as client:
         return [client.put(*pair.split("=")) for pair in pairs][-1]
 
 

@@ -273,7 +273,7 @@ def test_no_secret_is_found_anywhere(tmp_path: Path, kind: str) -> None:
     secret.write_text(canaries.new() * 3)
     token_flag = "simple" if kind == "simple" else f"jwt,sign-method=HS256,priv-key={secret}"
     flags = (*FLAGS, f"--auth-token={token_flag}", f"--log-outputs=stderr,stdout,{members / 'more.log'}")
-    with start_reference_cluster(members, 3, binaries=[ours_binary("etcd")] * 3, flags=flags) as cluster:
+    with start_reference_cluster(members, 3, binaries=[ours_binary("etcd")] * 3, flags=flags, steady=True) as cluster:
         household = Household(cluster, canaries)
         try:
             household.move_in()

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.client.rpc.client import RpcClient
 from tests.browser import Browser, Page
 from tests.clients.machine import find_program, need
 from tests.dashboard_data import fill
 from tests.e2e import dashboard_walk as walk
 from tests.ours import ours_binary
+from tests.patient_client import patient_client
 from tests.reference import clean_environment, start_reference_etcd
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
@@ -40,7 +40,7 @@ def lent(endpoints: str, *flags: str) -> Iterator[str]:
 
 
 def test_each_view(tmp_path: Path, browser: Browser) -> None:
-    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, RpcClient([etcd.endpoint]) as client:
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
         fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
         page.wait_text("Healthy. It has only one member")
@@ -57,7 +57,7 @@ def enable_auth(endpoint):
 
 def test_users_and_roles_are_made_and_used(tmp_path, browser):
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd"), flags=["--bcrypt-cost=4"]) as etcd:
-        with RpcClient([etcd.endpoint]) as client:
+        with patient_client([etcd.endpoint]) as client:
             fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
         walk.make_accounts(page)
@@ -85,7 +85,7 @@ def test_users_and_roles_are_made_and_used(tmp_path, browser):
 
 def test_users_and_roles_of_the_real_etcd(tmp_path, browser):
     with start_reference_etcd(tmp_path) as etcd:
-        with RpcClient([etcd.endpoint]) as client:
+        with patient_client([etcd.endpoint]) as client:
             fill(client)
         with lent(etcd.endpoint) as address:
             walk.make_accounts(browser.open(address))
@@ -109,7 +109,7 @@ def test_each_action_while_a_member_dies(tmp_path: Path, browser: Browser, whose
 
 
 def walk_all(address: str, cluster: RunningCluster, browser: Browser) -> None:
-    with RpcClient([cluster.members[0].endpoint]) as client:
+    with patient_client([cluster.members[0].endpoint]) as client:
         fill(client)
         page = browser.open(address)
         page.wait_text("Healthy. One member may fail.")
@@ -133,7 +133,7 @@ def test_roles_decide(tmp_path: Path, browser: Browser, whose: str) -> None:
     """Root sees everything, a user who may read one prefix sees that, and nobody without a login sees anything."""
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd") if whose == "ours" else None) as etcd:
         ctl = [str(ours_binary("etcdctl")), f"--endpoints={etcd.endpoint}"]
-        with RpcClient([etcd.endpoint]) as client:
+        with patient_client([etcd.endpoint]) as client:
             fill(client)
         for words in (
             "user add root:secret",

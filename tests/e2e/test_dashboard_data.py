@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.client.rpc.client import RpcClient
 from tests.browser import Browser
 from tests.clients.machine import find_program, need
 from tests.e2e import dashboard_walk as walk
 from tests.ours import ours_binary
+from tests.patient_client import patient_client
 from tests.reference import start_reference_etcd
 
 RELEASED_EXPORT = Path(__file__).with_name("dashboard_export.jsonl")
@@ -25,7 +25,7 @@ def running(tmp_path_factory):
     # Fewer operations than the page puts into one transaction.
     with (
         start_reference_etcd(folder, binary=ours_binary("etcd"), flags=["--max-txn-ops=64"]) as etcd,
-        RpcClient([etcd.endpoint]) as client,
+        patient_client([etcd.endpoint]) as client,
         Browser(program, folder) as browser,
     ):
         page = browser.open(f"{etcd.client_url}/dashboard/")

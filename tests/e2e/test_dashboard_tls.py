@@ -41,7 +41,7 @@ def ask_once(address: str, secret: str, *options: str) -> Any:
 
 
 def test_all_members_are_reached(tmp_path: Path) -> None:
-    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 2, tls=True) as cluster:
+    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 2, tls=True, steady=True) as cluster:
         for member in cluster.members:
             wait_printed(cluster, member, "OK\n", "put", "a", "b")
         authority = cluster.tls.authority

@@ -107,7 +107,10 @@ def executable(request):
 
 
 def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable, tmp_path, monkeypatch):
-    with EtcdCluster(executable=executable, root_password="secret") as cluster, cluster.client() as client:
+    with (
+        EtcdCluster(executable=executable, root_password="secret") as cluster,
+        cluster.client(timeout=PATIENCE_SECONDS) as client,
+    ):
         revision = client.put("key", "the-right-value")
         found = report(cluster, [], SPEED, until=is_complete)
         assert (found["voters"], found["may_fail"]) == (3, 1)
@@ -187,7 +190,10 @@ def test_leader_changes_lag_and_a_lost_quorum():
 
 def test_history_that_grows_and_the_commands_for_a_full_store():
     checks = only("alarms", "quota", "space", "history")
-    with EtcdServer(flags=["--quota-backend-bytes=8000000"]) as server, server.client() as client:
+    with (
+        EtcdServer(flags=["--quota-backend-bytes=8000000"]) as server,
+        server.client(timeout=PATIENCE_SECONDS) as client,
+    ):
         report(server, [], checks, until=is_complete)
         put_many(server.target, 10_100)
         found = report(server, ["history"], checks)
@@ -213,7 +219,7 @@ def test_a_clock_that_is_ahead_and_a_slow_disk(tmp_path):
     ahead += "from etcdkit.cli.programs import etcd; etcd()"
     slow = " ".join(f"{name}={value}" for name, value in slow_disk(tmp_path, 250).items())
     program = script(tmp_path, usual=ours_binary("etcd"), m1=f"env {slow} {sys.executable} -c {shlex.quote(ahead)}")
-    with EtcdCluster(2, executable=program) as cluster, cluster.client() as client:
+    with EtcdCluster(2, executable=program) as cluster, cluster.client(timeout=PATIENCE_SECONDS) as client:
         for _ in range(20):
             client.put("key", "value")
 
@@ -398,7 +404,10 @@ def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
     monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 0)
     for retention, expected in (("0", ["history"]), ("1h", [])):
         flags = [f"--auto-compaction-retention={retention}"]
-        with EtcdServer(executable=executable, flags=flags) as server, server.client() as client:
+        with (
+            EtcdServer(executable=executable, flags=flags) as server,
+            server.client(timeout=PATIENCE_SECONDS) as client,
+        ):
             for _ in range(5):
                 client.put("key", "value")
             found = admin.diagnose(client, skip=[name for name in CHECKS if name != "history"])
@@ -430,7 +439,7 @@ def test_v2_keys_beside_v3_authentication(executable):
 
 def test_a_skipped_check_sends_nothing_and_advice_fits_the_variables_of_the_shell(tmp_path):
     flags = [f"--audit-log={tmp_path / 'audit'}", "--audit-log-reads"]
-    with EtcdServer(flags=flags, root_password="secret") as server, server.client() as client:
+    with EtcdServer(flags=flags, root_password="secret") as server, server.client(timeout=PATIENCE_SECONDS) as client:
         client.put("begin", "")
         report(server, [], "--skip=hashes,authentication,quorum", SPEED)
         client.put("end", "")

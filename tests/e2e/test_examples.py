@@ -88,7 +88,7 @@ class Examples:
         if self.language == "sh":
             ask(self.member, "PUT", f"/v2/keys/{key}", f"value={value}")
             return
-        with Client(self.member.client_url) as client:
+        with Client(self.member.client_url, timeout=PATIENCE_SECONDS) as client:
             client.rpc.lease.revoke(next(client.scan(key)).lease)
             client.put(key, value)
 
@@ -97,7 +97,7 @@ class Examples:
             found = re.search(r'"value":"([^"]*)"', ask(self.member, "GET", f"/v2/keys/{key}"))
             return found[1] if found else ""
         # Who holds a lock, or leads, has the oldest key below its name.
-        with Client(self.member.client_url) as client:
+        with Client(self.member.client_url, timeout=PATIENCE_SECONDS) as client:
             oldest = min(client.scan(key), key=lambda found: found.create_revision, default=None)
             return oldest.text if oldest else ""
 
@@ -264,7 +264,7 @@ def test_no_more_commands_run_than_there_are_slots(examples: Examples) -> None:
     for holder in holders:
         holder.wait_line("runs")
     third = examples.start("slots", "two", "2", "echo", "runs")
-    with Client(examples.member.client_url) as client:
+    with Client(examples.member.client_url, timeout=PATIENCE_SECONDS) as client:
         wait_until(lambda: client.count("slots/two/") == 3, "it waits")
     assert third.lines() == []
     holders[0].end(signal.SIGINT)

@@ -7,9 +7,9 @@ import sys
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc import RpcClient
 from tests.ours import ours_binary
 from tests.patience import wait_until
+from tests.patient_client import patient_client
 from tests.reference import read_page
 from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB
@@ -24,7 +24,7 @@ def test_tls_and_a_password_hold_for_ours_and_the_real_one_and_after_a_restart(t
             assert member.client_url.startswith("https://") and member.peer_url.startswith("https://")
             with cluster.client(member) as root:
                 assert wait_until(lambda: root.kv.get(b"k"), ignoring=EtcdError).kvs[0].value == b"v"
-            with RpcClient([member.client_url], ssl_context=cluster.tls.context()) as stranger:
+            with patient_client([member.client_url], ssl_context=cluster.tls.context()) as stranger:
                 with pytest.raises(EtcdError, match="user name is empty"):
                     stranger.kv.get(b"k", serializable=True)
 

@@ -15,11 +15,11 @@ from typing import Final
 import pytest
 
 from etcdkit.base.errors import UNIMPLEMENTED, Compacted, EtcdError
-from etcdkit.client.rpc import AsyncRpcClient, RpcClient
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.transport.grpc.blocking import BlockingStream
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_async_client, patient_client
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
 from tests.unit.transport import wire
 
@@ -40,7 +40,7 @@ REQUEST: Final = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
     with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd")) as running:
-        with RpcClient([running.endpoint]) as client:
+        with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
                 client.kv.put(b"k%04d" % number, b"%04d" % number + b"x" * VALUE_BYTES)
         yield running
@@ -66,10 +66,10 @@ def read_to_the_end(stream: BlockingStream) -> pb.RangeResponse:
 
 def test_both_clients_read_all_of_it(server: RunningEtcd) -> None:
     async def read_async() -> list[pb.RangeResponse]:
-        async with AsyncRpcClient([server.endpoint]) as client:
+        async with patient_async_client([server.endpoint]) as client:
             return [part async for part in client.kv.get_stream(b"k", prefix=True, serializable=True)]
 
-    with RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as client:
         parts = list(client.kv.get_stream(b"k", prefix=True))
     again = asyncio.run(read_async())
 
@@ -85,12 +85,12 @@ def test_both_clients_read_all_of_it(server: RunningEtcd) -> None:
 
 def test_readers_who_stall_cost_a_message_each(server: RunningEtcd) -> None:
     with ExitStack() as stack:
-        client = stack.enter_context(RpcClient([server.endpoint]))
+        client = stack.enter_context(patient_client([server.endpoint]))
         client.maintenance.status()
         before = resident_bytes(server.pid)
         streams = []
         for _ in range(READERS):
-            own = stack.enter_context(RpcClient([server.endpoint]))
+            own = stack.enter_context(patient_client([server.endpoint]))
             stream = stack.enter_context(own.open_stream(PATH))
             stream.write(REQUEST)
             stream.finish_writing()
@@ -108,7 +108,7 @@ def test_readers_who_stall_cost_a_message_each(server: RunningEtcd) -> None:
 def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server: RunningEtcd) -> None:
     no_window = wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
     block, body = wire.request_fields(PATH), wire.message(REQUEST)
-    with RpcClient([server.endpoint]) as client, socket.create_connection(address_of(server)) as stalled:
+    with patient_client([server.endpoint]) as client, socket.create_connection(address_of(server)) as stalled:
         client.maintenance.status()
         before = resident_bytes(server.pid)
         stalled.sendall(wire.PREFACE + no_window)
@@ -128,7 +128,7 @@ def test_streams_of_one_connection_that_stall_cost_what_a_connection_may(server:
 
 
 def test_compaction_reaches_a_reader_who_is_too_slow(server: RunningEtcd) -> None:
-    with RpcClient([server.endpoint]) as slow, RpcClient([server.endpoint]) as client:
+    with patient_client([server.endpoint]) as slow, patient_client([server.endpoint]) as client:
         parts = slow.kv.get_stream(b"k", prefix=True)
         next(parts)
         client.kv.compact(client.kv.put(b"later", b"").header.revision, physical=True)
@@ -137,7 +137,7 @@ def test_compaction_reaches_a_reader_who_is_too_slow(server: RunningEtcd) -> Non
 
 
 def test_a_real_3_5_has_no_such_method(tmp_path: Path) -> None:
-    with start_reference_etcd(tmp_path) as real, RpcClient([real.endpoint]) as client:
+    with start_reference_etcd(tmp_path) as real, patient_client([real.endpoint]) as client:
         with pytest.raises(EtcdError) as refused:
             list(client.kv.get_stream(b"k"))
         assert refused.value.code == UNIMPLEMENTED

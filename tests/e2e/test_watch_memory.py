@@ -10,11 +10,11 @@ from typing import Final
 
 import pytest
 
-from etcdkit.client.rpc import RpcClient
 from etcdkit.pb import rpc_pb2 as pb
 from tests.e2e.test_range_stream import address_of, resident_bytes
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, start_reference_etcd
 from tests.unit.transport import wire
 
@@ -30,7 +30,7 @@ MEMORY_BYTES_MAX: Final = 128 * 1024 * 1024
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[RunningEtcd]:
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as running:
-        with RpcClient([running.endpoint]) as client:
+        with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
                 client.kv.put(b"k%d" % number, bytes(VALUE_BYTES))
         yield running
@@ -41,7 +41,7 @@ def test_streams_that_stall_cost_what_a_connection_may(server: RunningEtcd, star
     """Those that begin in the past, and those that are told of what happens now."""
     no_window = wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
     block = wire.request_fields(b"/etcdserverpb.Watch/Watch")
-    with RpcClient([server.endpoint]) as client, socket.create_connection(address_of(server)) as stalled:
+    with patient_client([server.endpoint]) as client, socket.create_connection(address_of(server)) as stalled:
         before = resident_bytes(server.pid)
         stalled.settimeout(PATIENCE_SECONDS)
         stalled.sendall(wire.PREFACE + no_window)
@@ -72,7 +72,7 @@ def test_streams_that_stall_do_not_starve_one_that_is_read(server: RunningEtcd) 
     """All on one connection: what waits for the others is above what may wait there."""
     block = wire.request_fields(b"/etcdserverpb.Watch/Watch")
     healthy_id = 2 * STALLED + 1
-    with RpcClient([server.endpoint]) as client, socket.create_connection(address_of(server)) as sock:
+    with patient_client([server.endpoint]) as client, socket.create_connection(address_of(server)) as sock:
         sock.settimeout(PATIENCE_SECONDS)
         sock.sendall(wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0))
         sock.sendall(wire.frame(wire.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))  # the connection's, no stream's

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Protocol
 
 from etcdkit.base.errors import Compacted, LeaseNotFound
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.pb import rpc_pb2 as rpc
@@ -44,13 +45,13 @@ class Access(ABC):
         """The file with the authority that clients must trust; empty without TLS."""
         return self.target.ca
 
-    def client(self) -> Client:
+    def client(self, *, timeout: float | None = TIMEOUT_SECONDS_DEFAULT) -> Client:
         """Return a new client, which may do everything. Close it, or use it in a `with` statement."""
-        return self.target.client()
+        return self.target.client(timeout=timeout)
 
-    def async_client(self) -> AsyncClient:
+    def async_client(self, *, timeout: float | None = TIMEOUT_SECONDS_DEFAULT) -> AsyncClient:
         """Return a new asynchronous client, which may do everything."""
-        return self.target.async_client()
+        return self.target.async_client(timeout=timeout)
 
     def expire(self, lease: int | HasId) -> None:
         """Let a lease expire now: its keys are deleted, and its holder learns that it does not exist any more.

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from etcdkit.client.options import make_ssl_context
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_ssl_context
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.sync.client import Client
 
 if TYPE_CHECKING:
     from etcdkit.client.aio.client import AsyncClient
+
+# For set-up and clean-up, which must not fail on a busy machine.
+REQUEST_SECONDS: Final = 30.0
+# A read still goes to the next member soon: the test may have paused the first one.
+_TIMEOUTS: Final = {"dial_timeout": REQUEST_SECONDS, "command_timeout": REQUEST_SECONDS, "patience_seconds": 1.5}
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,18 +40,33 @@ class Target:
         }
         return {f"ETCDCTL_{name}": text for name, text in settings.items() if text}
 
-    def client(self) -> Client:
+    def client(self, *, timeout: float | None = TIMEOUT_SECONDS_DEFAULT) -> Client:
         """Return a new client."""
-        return Client(self.endpoints, ca=self.ca, user=self.user, password=self.password, namespace=self.namespace)
+        return Client(
+            self.endpoints,
+            ca=self.ca,
+            user=self.user,
+            password=self.password,
+            namespace=self.namespace,
+            timeout=timeout,
+        )
 
-    def async_client(self) -> AsyncClient:
+    def async_client(self, *, timeout: float | None = TIMEOUT_SECONDS_DEFAULT) -> AsyncClient:
         """Return a new asynchronous client."""
         from etcdkit.client.aio.client import AsyncClient
 
-        return AsyncClient(self.endpoints, ca=self.ca, user=self.user, password=self.password, namespace=self.namespace)
+        return AsyncClient(
+            self.endpoints,
+            ca=self.ca,
+            user=self.user,
+            password=self.password,
+            namespace=self.namespace,
+            timeout=timeout,
+        )
 
     def rpc_client(self, **settings: Any) -> RpcClient:
         """Return a client of single requests, for what this package does itself."""
+        settings = _TIMEOUTS | settings
         return RpcClient(
             self.endpoints,
             user=self.user.encode(),

@@ -6,15 +6,11 @@ import json
 from contextlib import closing
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from typing import Final
 from urllib.parse import quote
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.tls import default_context
-from etcdkit.testing.target import Target
-
-# Only ends a request that hangs.
-REQUEST_SECONDS: Final = 30.0
+from etcdkit.testing.target import REQUEST_SECONDS, Target
 
 
 def delete_v2_keys(target: Target) -> None:

@@ -29,7 +29,10 @@ def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
     executable = "" if is_ours else str(reference_binary("etcd"))
     folder, log, stop = tmp_path / "archives", Saved(), threading.Event()
     handler = signal.getsignal(signal.SIGTERM)
-    with EtcdServer(executable=executable, tls=True, root_password="secret") as server, server.client() as client:
+    with (
+        EtcdServer(executable=executable, tls=True, root_password="secret") as server,
+        server.client(timeout=PATIENCE_SECONDS) as client,
+    ):
         with ThreadPoolExecutor(1) as pool:
             settings = admin.BackupSettings(incremental=True, every=3600)
             saving = pool.submit(admin.save_archives, client, folder, settings, is_stopping=stop.is_set, log=log)

@@ -8,6 +8,7 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.testing import EtcdCluster
+from tests.patience import PATIENCE_SECONDS
 
 
 def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> None:
@@ -38,7 +39,7 @@ def test_the_others_go_on_whatever_happens_to_one(etcd_cluster: EtcdCluster) -> 
 
 
 def test_members_start_one_by_one_after_all_were_killed(etcd_cluster: EtcdCluster) -> None:
-    with etcd_cluster.client() as client:
+    with etcd_cluster.client(timeout=PATIENCE_SECONDS) as client:
         client.put("a", "1")
     for member in etcd_cluster.members:
         member.kill()

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.testing import EtcdServer, Link
+from tests.patient_client import patient_client
 
 
 def test_a_client_behind_a_cut_link_hears_nothing(etcd_server: EtcdServer) -> None:
-    with Link(etcd_server.endpoint) as link, RpcClient([link.endpoint]) as client:
+    with Link(etcd_server.endpoint) as link, patient_client([link.endpoint]) as client:
         client.kv.put(b"a")
         link.cut()
         with pytest.raises(EtcdError, match="deadline exceeded"):

@@ -17,6 +17,7 @@ from etcdkit.testing import EtcdServer, member
 from etcdkit.testing.access import enable_authentication
 from etcdkit.testing.ports import HOST, free_port
 from etcdkit.testing.served import NotInstalled
+from tests.patience import PATIENCE_SECONDS
 
 
 @pytest.fixture
@@ -30,7 +31,7 @@ def test_a_port_that_was_taken_meanwhile_is_replaced(monkeypatch: pytest.MonkeyP
     ports = iter([taken_port])
     monkeypatch.setattr(member, "free_port", lambda: next(ports, None) or free_port())
 
-    with EtcdServer() as server, server.client() as client:
+    with EtcdServer() as server, server.client(timeout=PATIENCE_SECONDS) as client:
         client.rpc.kv.put(b"a")
         assert server.endpoint != f"{HOST}:{taken_port}"
 
@@ -42,12 +43,12 @@ def test_what_a_test_has_done_to_the_server_is_undone(etcd_server: EtcdServer) -
     etcd_server.reset()
     etcd_server.pause()
     etcd_server.reset()
-    with etcd_server.client() as client:
+    with etcd_server.client(timeout=PATIENCE_SECONDS) as client:
         client.rpc.kv.put(b"a")
         enable_authentication(client.rpc, "known to this test")
     etcd_server.reset()
 
-    with Client(endpoint) as client:
+    with Client(endpoint, timeout=PATIENCE_SECONDS) as client:
         assert client.rpc.kv.get(b"", prefix=True).count == 0
         assert not client.call(method.AUTH_STATUS, rpc.AuthStatusRequest()).enabled
 
@@ -79,7 +80,10 @@ def test_alarms_and_v2_keys_do_not_reach_the_next_test() -> None:
         connection.close()
         return status
 
-    with EtcdServer(flags=["--quota-backend-bytes=1000000"]) as server, server.client() as client:
+    with (
+        EtcdServer(flags=["--quota-backend-bytes=1000000"]) as server,
+        server.client(timeout=PATIENCE_SECONDS) as client,
+    ):
         assert ask_v2("PUT") == 201
         with pytest.raises(EtcdError, match="database space exceeded"):
             for _ in range(1000):

@@ -7,7 +7,6 @@ import shutil
 
 import pytest
 
-from etcdkit.client.rpc.client import RpcClient
 from etcdkit.embed.auto_join.grpc_client import read_password
 from etcdkit.embed.auto_join.survey import NoReply, ask_peer
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give_up_ticket
@@ -19,6 +18,7 @@ from etcdkit.storage.wal import Wal
 from etcdkit.transport.http1.fetch import HttpAnswer
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
+from tests.patient_client import patient_client
 from tests.reference import free_port, start_reference_etcd
 
 
@@ -83,7 +83,7 @@ def test_a_founding_that_was_cut_off_before_its_first_entries_keeps_its_id(tmp_p
     def run():
         member = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), peer_port=port, flags=["--auto-join"])
         try:
-            with RpcClient([member.client_url]) as client:
+            with patient_client([member.client_url]) as client:
                 return member.data_dir / "member", client.kv.put(b"k", b"v").header
         finally:
             member.kill()
@@ -126,7 +126,7 @@ def test_the_list_may_have_a_name_for_the_advertised_address(tmp_path, flags):
         tmp_path, binary=ours_binary("etcd"), peer_port=port, initial_cluster=f"default={listed}", flags=flags
     )
     try:
-        with RpcClient([member.client_url]) as client:
+        with patient_client([member.client_url]) as client:
             assert [list(each.peerURLs) for each in client.cluster.member_list().members] == [[listed]]
     finally:
         member.kill()

@@ -15,6 +15,7 @@ from etcdkit.embed.discovery.attempts import BAD_SIZE, FULL, NO_SIZE, Refused
 from etcdkit.embed.discovery.v3 import discover_v3
 from etcdkit.embed.etcd import Etcd
 from etcdkit.embed.settings.config import Config
+from tests.patient_client import patient_async_client
 from tests.unit.embed.running_server import make_config
 from tests.unit.event_loop import run
 
@@ -36,7 +37,7 @@ def with_service(
         etcd = Etcd(config, silent_logger())
         await etcd.start()
         try:
-            async with AsyncRpcClient(etcd.client_endpoints) as client:
+            async with patient_async_client(etcd.client_endpoints) as client:
                 for key, value in keys.items():
                     await client.kv.put(f"{TOKEN}/{key}".encode(), value.encode())
                 await scenario(Config(discovery_endpoints=tuple(etcd.client_endpoints), discovery_token="t"), client)

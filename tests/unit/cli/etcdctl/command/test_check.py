@@ -16,8 +16,8 @@ from etcdkit.cli.etcdctl.load import LoadResult
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import flags_of
 from etcdkit.cli.etcdctl.table_clusters import CHECK
-from etcdkit.client.rpc.client import RpcClient
 from tests.ours import ours_binary
+from tests.patient_client import patient_client
 from tests.reference import RunningEtcd, start_reference_etcd
 
 
@@ -52,7 +52,7 @@ def test_perf_writes_at_its_rate_and_leaves_nothing(member: RunningEtcd, capsys:
     assert revision is not None and 2 < int(revision[1]) <= 152
     assert lines[2] == f"Compacted with revision {revision[1]}"
     assert "Throughput" in lines[3]
-    with RpcClient([member.endpoint]) as client:
+    with patient_client([member.endpoint]) as client:
         assert client.kv.get(b"", prefix=True).count == 0
 
 
