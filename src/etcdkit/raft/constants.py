@@ -109,7 +109,7 @@ RESPONSE_MESSAGES: Final = frozenset(
 # They carry the term of their election, which is not always the sender's own.
 VOTE_MESSAGES: Final = frozenset({MSG_VOTE, MSG_VOTE_RESP, MSG_PRE_VOTE, MSG_PRE_VOTE_RESP})
 
-# Requests that a follower forwards to its leader. They carry no term, because they are valid in any.
+# Requests that a follower forwards to its leader. They are valid in any term, so raft gives them none.
 TERMLESS_MESSAGES: Final = frozenset({MSG_PROP, MSG_READ_INDEX})
 
 # Durable responses: they leave only after the state that they confirm is on disk.

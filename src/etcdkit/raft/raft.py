@@ -23,6 +23,7 @@ from etcdkit.raft.constants import (
     FOLLOWER,
     LEADER,
     MESSAGE_NAMES,
+    MSG_PROP,
     NO_MEMBER,
     PRE_CANDIDATE,
     ROLE_NAMES,
@@ -131,7 +132,7 @@ class Raft:
             if not message.term:
                 raise InvariantError(f"term should be set when sending {MESSAGE_NAMES[kind]}")
         else:
-            if message.term:
+            if message.term and kind != MSG_PROP:  # a proposer may bind its proposal to a term
                 raise InvariantError(f"term should not be set when sending {MESSAGE_NAMES[kind]} (was {message.term})")
             if kind not in TERMLESS_MESSAGES:
                 message.term = self.term

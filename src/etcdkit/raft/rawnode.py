@@ -97,15 +97,18 @@ class RawNode:
         """Try to become leader."""
         step(self._raft, Message(MSG_HUP))
 
-    def propose_entries(self, entries: list[Entry]) -> None:
-        """Append `entries` to the log, or forward them to the leader. Raise ProposalDropped if neither is possible."""
+    def propose_entries(self, entries: list[Entry], *, is_bound: bool = False) -> None:
+        """Append `entries` to the log, or forward them to the leader. Raise ProposalDropped if neither is possible.
+
+        `is_bound`: they may enter the log only in the current term.
+        """
         if not entries:
             raise InvariantError(f"{self._raft.id:x} was given an empty proposal")
         raft = self._raft
         if raft.role == LEADER:
             propose_as_leader(raft, entries)
         else:
-            step(raft, Message(MSG_PROP, from_=raft.id, entries=entries))
+            step(raft, Message(MSG_PROP, from_=raft.id, term=raft.term if is_bound else 0, entries=entries))
 
     def propose(self, data: bytes) -> None:
         self.propose_entries([Entry(data=data)])

@@ -277,7 +277,8 @@ def _forward_proposal(raft: Raft, message: Message) -> None:
             f"{raft.id:x} not forwarding to leader {raft.leader_id:x} at term {raft.term}; dropping proposal"
         )
         raise ProposalDropped
-    _pass_on(raft, message)
+    # A proposal keeps its term: its proposer relies on it to enter the log in that term or never.
+    raft.send(Message(MSG_PROP, to=raft.leader_id, from_=message.from_, term=message.term, entries=message.entries))
 
 
 def _drop_proposal(raft: Raft) -> None:

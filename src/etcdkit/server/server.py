@@ -190,6 +190,7 @@ class Server:
             backend=self.backend,
             apply_times=self.apply_times,
             stopwatch=self.environment.stopwatch,
+            retries=self.settings.fast_failover,
         )
 
     def _limit(self, config: RaftConfig) -> RaftConfig:
@@ -325,6 +326,7 @@ class Server:
             peers=self.peers,
             leader=self.leader,
             request_ids=self.request_ids,
+            tasks=self.tasks,
             member_id=self.member_id,
         )
         self.upkeep = Upkeep(
@@ -481,6 +483,7 @@ class Server:
             self.peers.sync()
             if result.kind == REMOVED:
                 self.removals.on_applied(result.member_id, entry.index)
+                self.cluster.failover.on_member_gone(result.member_id)
         self.cluster.reconfiguration.on_applied(result)
         self._listener.on_status_change()
 

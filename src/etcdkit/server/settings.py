@@ -51,6 +51,7 @@ class ServerSettings:
     strict_reconfig_check: bool = True
     max_learners: int = 1
     pre_vote: bool = True
+    fast_failover: bool = True
     avoid_leadership: bool = False
     slow_disk_handover_seconds: float = 0.0
     auth_token: str = "simple"

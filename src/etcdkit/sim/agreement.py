@@ -4,6 +4,7 @@
     leaders       a term has at most one leader                                    (election safety)
     entries       all members apply the same entry at an index                     (state machine safety)
     results       all members get the same result for an entry
+    requests      no request is applied at two indexes, although lost ones are retried
     snapshots     an installed one has the term and the v2 keys of its index
     new leader    has all entries that leaders of earlier terms committed          (leader completeness)
     commits       older entries are committed only with one of the leader's term   (raft paper, figure 8)
@@ -46,6 +47,7 @@ class SharedHistory:
         self._answers: dict[int, tuple[int, bytes]] = {}  # index -> result of the state machine
         self._v2_trees: list[V2Tree] = [{}]  # after each of `_entries`
         self._term_applied_at: dict[int, float] = {}  # term -> when its leader first applied an entry of it
+        self._request_indexes: dict[tuple[int, bytes], int] = {}  # (request id, data) -> index
         self.authors: dict[int, int] = {}  # request id -> operation number
         # Request id, entry, and time of the first member that applied it; in log order.
         self._order: list[tuple[int, Entry, float]] = []
@@ -155,11 +157,17 @@ class SharedHistory:
             self._entries.append(copy)
             self._v2_trees.append(self._v2_trees[-1] if v2_tree is None else v2_tree)
             if entry.type == ENTRY_NORMAL and request_id:
+                self._check_applied_once(entry, request_id)
                 self._order.append((request_id, copy, self._clock()))
         else:
             raise InvariantError(f"{member} applied entry {index} after {self.last_index}")
         if result is not None:
             self._note_answer(member, index, result)
+
+    def _check_applied_once(self, entry: Entry, request_id: int) -> None:
+        first = self._request_indexes.setdefault((request_id, entry.data), entry.index)
+        if first != entry.index:
+            raise InvariantError(f"request {request_id:x} was applied twice, at {first} and at {entry.index}")
 
     def check_installed(self, member: int, index: int, term: int, v2_tree: V2Tree) -> None:
         """Check the state that a member has from a snapshot."""

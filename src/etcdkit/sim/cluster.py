@@ -167,6 +167,9 @@ class SimulatedCluster:
             lost = process.kill(power=power)
             self.trace.add(member, "crash", f"{'power' if power else 'kill'}, {lost} sectors lost")
             self._break_connections(member)
+            for other in sorted(self.processes):
+                if not power and not self.network.is_cut(member, other):
+                    self.network.refuse(member, other)
 
     def stop(self, member: int) -> None:
         """Begin to shut a member down in order; `_on_exit` follows."""

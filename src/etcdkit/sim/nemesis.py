@@ -175,6 +175,9 @@ class Nemesis:
             bridge = rng.choice(members)
             pairs = [pair for pair in pairs if bridge not in pair]
         cluster.network.cut = set(pairs)
+        if rng.random() < 0.3:
+            for member, caller in sorted(pairs):
+                cluster.network.refuse(member, caller)
         self._partition += 1
         cluster.trace.add(0, "cut", " ".join([f"{a}>{b}" for a, b in sorted(pairs)]))
         cluster.schedule.call_later(self._later(2.5), self._join, self._partition)

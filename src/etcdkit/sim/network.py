@@ -6,6 +6,8 @@ Rules
     repeated proposal for a new one. Raft must tolerate repeats of all other messages.
   * A snapshot is sent with the database that it was taken from; the sender is told whether it arrived.
   * If an append is lost, the sender is sometimes told (`report_unreachable`), as by a broken connection.
+  * A member that is down refuses connections. The others learn that, unless its machine has lost power or is cut
+    off, and they learn that a proposal to it was never sent. A cut may refuse connections, too, as a firewall does.
   * A member with another cluster id than the sender gets nothing, as with the real transport.
 """
 
@@ -38,6 +40,10 @@ class RunningMember(Protocol):
     def receive(self, message: Message, tables: Tables | None, /) -> None: ...
 
     def report_unreachable(self, member_id: int, /) -> None: ...
+
+    def report_unsent(self, proposal: Message, /) -> None: ...
+
+    def report_down(self, member_id: int, /) -> None: ...
 
     def disconnected(self, member_id: int, /) -> None: ...
 
@@ -97,14 +103,26 @@ class Network:
         ):
             member.learn_of_removal()
 
+    def refuse(self, member_id: int, caller: int) -> None:
+        """The streams between two members close, and the caller's next connection is refused."""
+        process = self._find(caller)
+        if process is not None:
+            self._trace.add(caller, "refused", f"by {member_id}")
+            delay = 2 * self._settings.delay_seconds * (0.5 + self._rng.random())
+            self._schedule.call_later(delay, process.report_down, member_id)
+
     def is_cut(self, sender: int, to: int) -> bool:
         return (sender, to) in self.cut
 
     def _send(self, message: Message, tables: Tables | None, on_done: OnDone | None) -> None:
         rng, sender, to = self._rng, message.from_ or 0, message.to
-        if (sender, to) in self.cut or (self.loss and rng.random() < self.loss):
+        is_refused = message.type == MSG_PROP and self._find(to) is None
+        if (sender, to) in self.cut or is_refused or (self.loss and rng.random() < self.loss):
             self._trace.add(sender, "lose", describe(message))
             self._lose(message, on_done)
+            process = self._find(sender)
+            if message.type == MSG_PROP and process is not None and rng.random() < 0.5:  # else a stream took it
+                self._schedule.call_later(self._delay(message), process.report_unsent, message)
             return
         self._trace.add(sender, "send", describe(message))
         arrive = partial(self._arrive, self._cluster_of(sender))

@@ -291,6 +291,12 @@ class SimulatedProcess:
     def report_unreachable(self, member_id: int) -> None:
         self.loop.enter(self.server.raft_loop.report_unreachable, member_id)
 
+    def report_unsent(self, proposal: Message) -> None:
+        self.loop.enter(self.server.peers.report_unsent, proposal)
+
+    def report_down(self, member_id: int) -> None:
+        self.loop.enter(self.server.peers.report_down, member_id)
+
     def disconnected(self, member_id: int) -> None:
         assert self.peers is not None
         self.loop.enter(self.peers.disconnected, member_id)

@@ -38,6 +38,9 @@ class LoopRecorder:
         self.results += results
         self.batches.append(len(results))
 
+    def is_wanted(self, request_id: int) -> bool:
+        return True
+
     def close_read_round(self) -> bytes | None:
         return self.contexts.pop(0) if self.contexts else None
 

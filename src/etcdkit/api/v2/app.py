@@ -25,14 +25,14 @@ from etcdkit.api.v2.auth import AUTH_PATH, AuthHandler
 from etcdkit.api.v2.exchange import HttpResponse, message_response
 from etcdkit.api.v2.form import FORM_METHODS
 from etcdkit.api.v2.key_request import PREFIX
-from etcdkit.api.v2.keys import KeysHandler, Proposed, Waiting
+from etcdkit.api.v2.keys import KeysHandler, Outcome, Proposed, Waiting
 from etcdkit.api.v2.members import MACHINES_PATH, MEMBERS_PATH, MembersHandler
 from etcdkit.api.v2.stats import STATS_PATH, StatsHandler
 from etcdkit.api.v2.traffic import V2Visit
 from etcdkit.base.errors import RequestTooManyRequests
 from etcdkit.transport.http1.plain import HttpRequest
 
-Answer = Callable[[HttpRequest], Awaitable[HttpResponse | Waiting]]
+Answer = Callable[[HttpRequest], Awaitable[Outcome]]
 
 
 def v2_routes(
@@ -88,10 +88,12 @@ class V2Route(BaseRoute):
             traffic.limits.hold(visit.size, None, is_due.set)
             await is_due.wait()
             return self._too_many
-        gone = asyncio.ensure_future(exchange.wait_gone()) if traffic.audit is not None and visit.is_write else None
+        gone = asyncio.ensure_future(exchange.wait_gone()) if visit.is_write else None
         response = None
         try:
             outcome = await self._answer(request)
+            if isinstance(outcome, Proposed):
+                outcome = await _wait_response(outcome, gone)
             response = outcome.head if isinstance(outcome, Waiting) else outcome
             return outcome
         finally:
@@ -100,14 +102,15 @@ class V2Route(BaseRoute):
                 gone.cancel()
 
 
-async def _answer_keys(keys: KeysHandler, request: HttpRequest) -> HttpResponse | Waiting:
+async def _answer_keys(keys: KeysHandler, request: HttpRequest) -> Outcome:
     """Answer /v2/keys, where clients may also wait for events."""
     refusal = await keys.check_user(request) if keys.needs_check else None
-    outcome = refusal or keys.handle(request)
-    return await _wait_response(outcome) if isinstance(outcome, Proposed) else outcome
+    return refusal or keys.handle(request)
 
 
-async def _wait_response(proposed: Proposed) -> HttpResponse:
+async def _wait_response(proposed: Proposed, gone: asyncio.Future[None] | None) -> HttpResponse:
+    if gone is not None:
+        gone.add_done_callback(lambda _: proposed.abandon())
     future: asyncio.Future[HttpResponse] = asyncio.get_running_loop().create_future()
     proposed.respond = lambda response: None if future.done() else future.set_result(response)
     return await future

@@ -46,12 +46,20 @@ _STATUSES: Final = {
 class Proposed:
     """A request that was proposed to raft. Set `respond` at once: it is called with the response in a later turn."""
 
-    __slots__ = ("respond", "_handler", "_hides_nodes")
+    __slots__ = ("respond", "_is_abandoned", "_handler", "_hides_nodes")
 
     def __init__(self, handler: KeysHandler, hides_nodes: bool) -> None:
         self.respond: Callable[[HttpResponse], None] = _is_not_set
+        self._is_abandoned = False
         self._handler = handler
         self._hides_nodes = hides_nodes
+
+    def abandon(self) -> None:
+        """The client has disconnected."""
+        self._is_abandoned = True
+
+    def is_wanted(self) -> bool:
+        return not self._is_abandoned
 
     def finish(self, result: Result) -> None:
         """The request was applied, or refused."""
@@ -143,7 +151,7 @@ class KeysHandler:
         if request.method != "QGET" and self._access.is_read_only():
             return self.refuse(V2Error(codes.UNAUTHORIZED, READ_ONLY_TEXT, 0))
         proposed = Proposed(self, hides_nodes)
-        self._keys.propose(request, proposed.finish)
+        self._keys.propose(request, proposed.finish, proposed.is_wanted)
         return proposed
 
     def _wait(self, request: RequestV2) -> Waiting:

@@ -108,6 +108,7 @@ class PlainKeys:
             reply.send(response.status, self._fields + response.fields, response.body)
 
         proposed.respond = send
+        reply.on_gone = proposed.abandon
 
     def _tell_events(self, reply: PlainReply, waiting: Waiting) -> None:
         client = _WaitingClient(reply, waiting)

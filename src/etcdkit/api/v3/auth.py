@@ -27,7 +27,6 @@ from etcdkit.server.requests.password_hashing import PasswordHasher
 from etcdkit.server.requests.service import Service
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call
 
 
@@ -84,7 +83,7 @@ class AuthApi:
         if request.options.no_password:
             self._dispatcher.propose(call, kinds.AUTH_USER_ADD, request, request.SerializeToString())
         else:
-            work = self._propose_hashed(kinds.AUTH_USER_ADD, request, password, auth_info_of(call))
+            work = self._propose_hashed(call, kinds.AUTH_USER_ADD, request, password)
             self._dispatcher.answer_later(call, work)
 
     def _change_password(self, call: Call, request: rpc_pb2.AuthUserChangePasswordRequest) -> None:
@@ -93,20 +92,21 @@ class AuthApi:
         if not password:
             self._dispatcher.propose(call, kinds.AUTH_USER_CHANGE_PASSWORD, request, request.SerializeToString())
         else:
-            work = self._propose_hashed(kinds.AUTH_USER_CHANGE_PASSWORD, request, password, auth_info_of(call))
+            work = self._propose_hashed(call, kinds.AUTH_USER_CHANGE_PASSWORD, request, password)
             self._dispatcher.answer_later(call, work)
 
-    async def _propose_hashed(self, kind: int, request: Any, password: bytes, auth_info: AuthInfo | None) -> bytes:
+    async def _propose_hashed(self, call: Call, kind: int, request: Any, password: bytes) -> bytes:
         request.hashedPassword = base64.b64encode(await self._passwords.hash(password))
-        return self._header.complete(await self._service.call(kind, request, auth_info))
+        answer = await self._service.call(kind, request, auth_info_of(call), lambda: not call.closed)
+        return self._header.complete(answer)
 
     # -- login
 
     def _authenticate(self, call: Call, request: rpc_pb2.AuthenticateRequest) -> None:
         password, request.password = request.password, b""
-        self._dispatcher.answer_later(call, self._log_in(request.name, password))
+        self._dispatcher.answer_later(call, self._log_in(call, request.name, password))
 
-    async def _log_in(self, name: bytes, password: bytes) -> bytes:
+    async def _log_in(self, call: Call, name: bytes, password: bytes) -> bytes:
         await self._service.wait_linearizable()
         while True:
             revision = self._auth.revision
@@ -114,7 +114,7 @@ class AuthApi:
             request = raft_internal_pb2.InternalAuthenticateRequest(
                 name=name, simple_token=self._auth.tokens.make_prefix()
             )
-            answer = await self._service.call(kinds.AUTHENTICATE, request)
+            answer = await self._service.call(kinds.AUTHENTICATE, request, is_wanted=lambda: not call.closed)
             if revision == self._auth.revision:
                 return self._header.complete(answer)
             log_info(self._log, "revision when password checked became stale; retrying")

@@ -29,7 +29,6 @@ from etcdkit.state.mvcc.validate import (
     check_range_request,
 )
 from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call
 
 _parse_put = rpc_pb2.PutRequest.FromString
@@ -113,8 +112,8 @@ class KvApi:
             await run_in_turns(steps)
         self._dispatcher.propose(call, kinds.TXN, plan, body)
 
-    async def _compact_physically(self, request: rpc_pb2.CompactionRequest, auth_info: AuthInfo | None) -> bytes:
-        answer = await self._service.call(kinds.COMPACTION, request, auth_info)
+    async def _compact_physically(self, call: Call, request: rpc_pb2.CompactionRequest) -> bytes:
+        answer = await self._service.call(kinds.COMPACTION, request, auth_info_of(call), lambda: not call.closed)
         await self._compactions.wait_finished()
         return self._header.complete(answer)
 
@@ -123,7 +122,7 @@ class KvApi:
             request = _parse_compaction(call.message)
             body = known_bytes(request)
             if request.physical:
-                self._dispatcher.answer_later(call, self._compact_physically(request, auth_info_of(call)))
+                self._dispatcher.answer_later(call, self._compact_physically(call, request))
             else:
                 self._dispatcher.propose(call, kinds.COMPACTION, request, body)
         except (EtcdError, DecodeError) as error:

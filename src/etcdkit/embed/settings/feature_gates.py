@@ -46,6 +46,11 @@ GATES: Final[Mapping[str, Gate]] = {
         BETA, "txn_mode_write_with_shared_buffer", "No effect: transactions always read the one live buffer."
     ),
     "FastLeaseKeepAlive": Gate(BETA, "fast_lease_keep_alive", "No effect: it only tunes how etcd waits in a renewal."),
+    "FastFailover": Gate(
+        BETA,
+        "fast_failover",
+        "Only in etcdkit. Retry writes that a leader change has lost, and replace a crashed or removed leader at once.",
+    ),
 }
 # Each sets all gates of its stage that are not named.
 STAGE_GATES: Final = {"AllAlpha": ALPHA, "AllBeta": BETA}

@@ -16,6 +16,9 @@ class Requests(Protocol):
     def on_results(self, results: list[tuple[int, Result | None]]) -> None:
         """Requests were applied: (request id, response to the proposer)."""
 
+    def is_wanted(self, request_id: int) -> bool:
+        """Return whether a caller still waits for this request."""
+
 
 class ReadRounds(Protocol):
     """The linearizable reads that wait for raft. `server.requests.reads` implements it."""

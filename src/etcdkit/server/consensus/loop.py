@@ -29,7 +29,7 @@ from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
-from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_SNAP
+from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Apply, Effects, Write
@@ -79,6 +79,7 @@ class RaftLoop:
         backend: Commits,
         apply_times: Stopwatch | None = None,
         stopwatch: Callable[[], float] = time.perf_counter,
+        retries: bool = True,
     ) -> None:
         """Without `apply_times`, apply times are not measured."""
         self._loop = loop
@@ -92,7 +93,7 @@ class RaftLoop:
         self._listener: LoopListener | None = None
         self._network: MessageSender | None = None
         self._snapshots: SnapshotExchange | None = None
-        self._proposals = WaitingProposals(raft)
+        self._proposals = WaitingProposals(raft, retries=retries)
         self._writes = WriteQueue(
             raft=raft,
             wal=wal,
@@ -149,6 +150,10 @@ class RaftLoop:
         """A message to a peer was dropped."""
         self.guard(lambda: self._raft.report_unreachable(member_id))
 
+    def report_unsent(self, entries: list[Entry]) -> None:
+        """A MsgProp with these entries never left this member."""
+        self._proposals.inflight.on_unsent(entries)
+
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         """A snapshot was sent to a peer, or sending it failed."""
         self.guard(lambda: self._raft.report_snapshot(member_id, ok))
@@ -156,7 +161,10 @@ class RaftLoop:
 
     def _step(self, message: Message) -> None:
         try:
-            self._raft.step(message)
+            if message.type == MSG_PROP:
+                self._proposals.receive(message)
+            else:
+                self._raft.step(message)
         except RaftError:
             # A message of a removed member, or a proposal while there is no leader. The sender gets no response, as if
             # the message had been lost.
@@ -169,7 +177,7 @@ class RaftLoop:
             self.schedule()
 
     def withdraw(self, request_ids: set[int]) -> set[int]:
-        """Remove proposals that still wait here for a leader; return the request ids of those removed."""
+        """Never propose these requests again; return the ids of those that still waited here, and are in no log."""
         return self._proposals.withdraw(request_ids)
 
     def take_back(self, entry: Entry) -> bool:
@@ -183,7 +191,12 @@ class RaftLoop:
 
     def tick(self) -> None:
         self._raft.tick()
+        self._proposals.tick()
         self.schedule()
+
+    @property
+    def proposals_retried(self) -> int:
+        return self._proposals.retried_total
 
     @property
     def writes(self) -> WriteQueue:
@@ -245,9 +258,10 @@ class RaftLoop:
         raft, reads = self._raft, self._reads
         assert reads is not None
         if raft.leader_id:
+            self._proposals.release_held()
             if self._has_postponed and raft.is_alone:
                 self.schedule()  # new proposals would wait behind those entries anyway, so let them share one sync
-            elif not (self._proposals.is_empty or self._writes.is_writing):
+            elif not self._writes.is_writing:
                 self._propose_waiting()
             while (context := reads.close_read_round()) is not None:
                 raft.read_index(context)
@@ -260,17 +274,11 @@ class RaftLoop:
         self.schedule()
 
     def _propose_waiting(self) -> None:
-        raft = self._raft
-        entries, as_leader = self._proposals.take()
-        if not (entries or as_leader):
-            return
-        try:
-            raft.propose(entries + as_leader if as_leader else entries)
-        except ProposalDropped as error:
-            if raft.is_removed_leader:
-                self._refuse(entries, EtcdError(error.text))
-            else:  # A leader transfer is in progress. No entry of the batch is in the log: the next turn tries again.
-                self._proposals.entries = entries + self._proposals.entries
+        assert self._requests is not None
+        if self._raft.accepts_proposals:
+            self._proposals.propose(self._requests)
+        elif self._raft.is_removed_leader:
+            self._refuse(self._proposals.take()[0], EtcdError(ProposalDropped.text))
 
     def _refuse(self, entries: list[Entry], error: EtcdError) -> None:
         proposals = [entry.request for entry in entries if isinstance(entry.request, Proposal)]
@@ -368,6 +376,7 @@ class RaftLoop:
         """Replace the state by a received snapshot. It contains the entries that wait to be applied."""
         assert self._snapshots is not None and write.snapshot is not None
         snapshot = write.snapshot
+        self._proposals.inflight.on_snapshot()
         self._to_apply.clear()
         self._unfinished_began = -1.0
 
@@ -472,7 +481,15 @@ class RaftLoop:
         self._writes.sync()  # the disk has worked during the apply; the results wait for it
         if apply.entries:
             self._raft.applied(apply)
+            self._settle(results)
             self._respond(results)
+
+    def _settle(self, results: list[tuple[int, Result | None]]) -> None:
+        inflight = self._proposals.inflight
+        if inflight.is_before(self._raft.term):
+            self.schedule()  # these entries may show that proposals are lost, and others wait behind those
+        for request_id, _ in results:
+            inflight.forget(request_id)
 
     def _put_back(self, apply: Apply, unfinished: Entry) -> Apply:
         """Queue an unfinished entry and all after it for the next turn; return the entries that are applied."""

@@ -88,6 +88,19 @@ class RaftNode:
         return self._raft.role == LEADER and self._raft.id not in self._raft.tracker.progress
 
     @property
+    def accepts_proposals(self) -> bool:
+        """Whether raft would append or forward a proposal now."""
+        return self._raft.leader_id != 0 and self._raft.transferee == 0 and not self.is_removed_leader
+
+    @property
+    def election_ticks(self) -> int:
+        return self._raft.config.election_tick
+
+    def is_following(self, member_id: int) -> bool:
+        """Return whether that other member leads. Unlike `leader_id`, this sees the messages of this turn."""
+        return self._raft.leader_id == member_id and not self.is_leader
+
+    @property
     def has_snapshot_pending(self) -> bool:
         """Whether raft has accepted a leader's snapshot that is not installed yet."""
         return self._raft.log.has_snapshot_pending()
@@ -103,9 +116,9 @@ class RaftNode:
 
     # -- in
 
-    def propose(self, entries: list[Entry]) -> None:
+    def propose(self, entries: list[Entry], *, is_bound: bool = False) -> None:
         """Propose a batch of entries. Raise raft's ProposalDropped if there is no leader to accept it."""
-        self._node.propose_entries(entries)
+        self._node.propose_entries(entries, is_bound=is_bound)
 
     def propose_conf_change(self, change: Any) -> None:
         self._node.propose_conf_change(change)
@@ -134,6 +147,9 @@ class RaftNode:
 
     def campaign(self) -> None:
         self._node.campaign()
+
+    def forget_leader(self) -> None:
+        self._node.forget_leader()
 
     def step(self, message: Message) -> None:
         """Handle a peer's message. Raise RaftError if it cannot be handled; the caller may ignore that."""

@@ -1,25 +1,41 @@
-"""Proposals that raft has not accepted yet: those of this turn, and those that wait for a leader."""
+"""Proposals that raft has not accepted yet: those of this turn, and those that wait for a leader.
+
+    waiting --(raft accepts them)--> in flight --(applied, or timed out)--> forgotten
+       ^-------------(lost)-------------'
+
+After a leader change, new proposals wait until the outcome of those in flight is known. So retries keep their order.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
-from etcdkit.pb.raft_values import Entry
+from etcdkit.pb.raft_values import Entry, Message
+from etcdkit.raft.errors import ProposalDropped
+from etcdkit.server.consensus.held_proposals import HeldProposals
+from etcdkit.server.consensus.inflight_proposals import InflightProposals, retry_id
+from etcdkit.server.consensus.interfaces import Requests
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.state.request.proposal import Proposal
 
 
 class WaitingProposals:
-    """The raft loop takes them all at the start of a turn."""
+    """The raft loop gives them to raft at the start of a turn."""
 
-    def __init__(self, raft: RaftNode) -> None:
+    def __init__(self, raft: RaftNode, *, retries: bool) -> None:
+        """Without `retries`, a proposal that is lost times out, as upstream."""
         self._raft = raft
+        self._retries = retries
+        self._held = HeldProposals(raft.election_ticks)
+        self.inflight = InflightProposals()
+        self.retried_total = 0
         self.entries: list[Entry] = []
         self._as_leader: list[tuple[int, Entry]] = []  # (the only term in which it may be proposed, entry)
 
     @property
     def is_empty(self) -> bool:
-        return not (self.entries or self._as_leader)
+        return not (self.entries or self._as_leader) and self._held.is_empty
 
     def add_as_leader(self, entry: Entry) -> None:
         """Add an entry that only the leader of the current term may propose; it is dropped if the term changes.
@@ -27,6 +43,49 @@ class WaitingProposals:
         Ordinary proposals are forwarded to the new leader, maybe much later, for example after a disk hung.
         """
         self._as_leader.append((self._raft.term, entry))
+
+    def receive(self, message: Message) -> None:
+        """Give another member's MsgProp to raft, now or later. Raise ProposalDropped."""
+        message.from_ = self._raft.id  # as upstream: if it is forwarded, the next leader may be its first sender
+        if self._retries and not (self._raft.accepts_proposals and self._held.is_empty):
+            self._held.add(message)
+        else:
+            self._raft.step(message)
+
+    def tick(self) -> None:
+        self._held.tick()
+        self.inflight.tick()
+
+    def release_held(self) -> None:
+        """Give raft the proposals of other members that it could not accept before."""
+        while not self._held.is_empty and self._raft.accepts_proposals:
+            # Only a message that no member sends is dropped here: one of a term that this member has not reached.
+            with suppress(ProposalDropped):
+                self._raft.step(self._held.take_first())
+
+    def propose(self, requests: Requests) -> None:
+        """Give raft this member's proposals, the lost ones first. Raft must accept proposals."""
+        raft = self._raft
+        lost = self.inflight.take_lost(raft.applied_term)
+        if lost:
+            wanted = [entry for entry in lost if requests.is_wanted(retry_id(entry))]
+            self.retried_total += len(wanted)
+            self.entries = wanted + self.entries
+        if self.is_empty or self.inflight.is_before(raft.term):
+            return
+        entries, as_leader = self.take()
+        if raft.is_leader or not self._retries:
+            self._propose(entries + as_leader if as_leader else entries, is_bound=False)
+        else:
+            # Without a term, a proposal that is never retried can at least be forwarded to the next leader.
+            self._propose([entry for entry in entries if retry_id(entry)], is_bound=True)
+            self._propose([entry for entry in entries if not retry_id(entry)], is_bound=False)
+        if self._retries:
+            self.inflight.add(entries, raft.term)
+
+    def _propose(self, entries: list[Entry], *, is_bound: bool) -> None:
+        if entries:
+            self._raft.propose(entries, is_bound=is_bound)
 
     def take(self) -> tuple[list[Entry], list[Entry]]:
         """Remove and return what to propose now: ordinary entries, and those that only this leader may propose."""
@@ -36,7 +95,9 @@ class WaitingProposals:
         return entries, [entry for term, entry in as_leader if raft.is_leader and raft.term == term]
 
     def withdraw(self, request_ids: set[int]) -> set[int]:
-        """Remove proposals that still wait for a leader; return the request ids of those removed."""
+        """Never propose these requests again; return the ids of those that still waited here, and are in no log."""
+        for request_id in request_ids:
+            self.inflight.forget(request_id)
         taken = self._remove(
             lambda entry: isinstance(entry.request, Proposal) and entry.request.request_id in request_ids
         )

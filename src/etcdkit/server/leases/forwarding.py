@@ -5,7 +5,8 @@
     200; 404: the lease does not exist; 408: the leader has not applied enough yet; any other: it is not the leader
 
 If the leader does not answer, or does not lead any more, the request is sent again, to the same or to the new leader,
-until its timeout. Both requests are idempotent.
+until its timeout. Both requests are idempotent. A new leader interrupts the attempt in progress, because the old one
+may hang.
 
 Upstream: EtcdServer.LeaseRenew, lease/leasehttp.
 """
@@ -13,7 +14,8 @@ Upstream: EtcdServer.LeaseRenew, lease/leasehttp.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
 from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError
@@ -50,6 +52,23 @@ class LeaseForwarding:
         self._clock = clock
         self._timeout_seconds = timeout_seconds
         self._slots = asyncio.Semaphore(REQUESTS_AT_ONCE_MAX)
+        self._attempts: list[asyncio.Timeout] = []
+
+    def on_new_leader(self) -> None:
+        """Interrupt all attempts, so that their requests go to the new leader at once."""
+        for attempt in self._attempts:
+            if not attempt.expired():
+                attempt.reschedule(0)
+
+    @asynccontextmanager
+    async def _until_new_leader(self) -> AsyncIterator[None]:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(None) as attempt:
+                self._attempts.append(attempt)
+                try:
+                    yield
+                finally:
+                    self._attempts.remove(attempt)
 
     async def renew(self, lease_id: int) -> int:
         """Return the TTL that the leader gave the lease. Raise LeaseNotFound, NoLeader, Timeout or LeaderIsHere."""
@@ -82,12 +101,13 @@ class LeaseForwarding:
                 urls = self._view.leader_peer_urls()
                 if urls:
                     error = Timeout()
-                for url in urls:
-                    result = await self._try(url + path, body, read, max(0.0, left))
-                    if result is not None:
-                        return result
-                    left = deadline - self._clock()
-                await asyncio.sleep(RETRY_SECONDS)
+                async with self._until_new_leader():
+                    for url in urls:
+                        result = await self._try(url + path, body, read, max(0.0, left))
+                        if result is not None:
+                            return result
+                        left = deadline - self._clock()
+                    await asyncio.sleep(RETRY_SECONDS)
         raise error
 
     async def _try(self, url: str, body: bytes, read: Callable[[bytes], T | None], timeout_seconds: float) -> T | None:

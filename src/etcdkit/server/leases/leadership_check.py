@@ -9,6 +9,7 @@ leader (etcd issues 15247, 12528). So before it does either, a quorum must have 
 Why an election timeout is short enough: the next leader is elected at some t1 > t0 and extends every lease to its TTL
 plus one election timeout, counted from t1 (state.lease.Lessor.promote). A lease that we renew at t < t0 + timeout is
 valid until t + TTL < t1 + timeout + TTL. So the next leader keeps every lease that we renew while we are certain.
+t1 may be any time after t0, so this also holds for a leader transfer and for fast failover.
 
 The round is a linearizable read, so entries that were committed when it began are applied when it ends: leases granted
 by the previous leader are known here. A confirmation is valid only in its own term. Concurrent callers share a round.

@@ -53,6 +53,8 @@ class Leases:
         self._lessor = lessor
         self._service = service
         self._election_timeout_seconds = settings.election_timeout_seconds
+        self._has_fast_failover = settings.fast_failover
+        self._leader = leader
         self._tasks = tasks
         self._member_id = member_id
         self._log = log
@@ -64,8 +66,8 @@ class Leases:
             tasks=tasks,
         )
         self.primary = LeasePrimary(lessor, self._leadership_check, apply_wait, lease_clock)
-        forwarding = LeaseForwarding(leader, fetch, clock=clock, timeout_seconds=settings.request_timeout_seconds)
-        self.renewer = ForwardingRenewer(leader, self.primary, forwarding, tasks)
+        self._forwarding = LeaseForwarding(leader, fetch, clock=clock, timeout_seconds=settings.request_timeout_seconds)
+        self.renewer = ForwardingRenewer(leader, self.primary, self._forwarding, tasks)
         self._pacer = RevokePacer(lessor)
         self.expired_total = 0
         self.waits_for_term = False  # this member leads, and has not applied an entry of its term yet
@@ -73,6 +75,8 @@ class Leases:
     def on_leader_change(self, *, is_self: bool) -> None:
         self.waits_for_term = is_self
         self._lessor.demote()
+        if self._leader.leader_id and self._has_fast_failover:
+            self._forwarding.on_new_leader()
 
     def start_expiry(self) -> None:
         """This member leads, and has applied an entry of its term: from now on leases can be renewed, and expire."""

@@ -2,7 +2,8 @@
 
 reconfiguration     add, remove, update and promote members
 leader_transfer     let another member lead
-leader_placement    the same without a request, if this member should not lead
+failover            replace a leader that has exited or is removed
+leader_placement    hand over without a request, if this member should not lead
 versions            the cluster version; the leader raises it
 downgrades          the way back by one minor version
 publish             this member's name and client URLs
@@ -24,6 +25,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.membership.cluster_version import VersionMonitor
 from etcdkit.server.membership.downgrade import Downgrades
 from etcdkit.server.membership.downgrade_monitor import DowngradeMonitor
+from etcdkit.server.membership.failover import Failover
 from etcdkit.server.membership.leader_placement import LeaderPlacement
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
 from etcdkit.server.membership.leader_view import LeaderAddress
@@ -56,6 +58,7 @@ class ClusterAdministration:
         peers: Peers,
         leader: LeaderAddress,
         request_ids: RequestIdGenerator,
+        tasks: TaskOwner,
         member_id: int,
     ) -> None:
         loop, log, fetch = environment.loop, environment.log, environment.fetch
@@ -80,6 +83,7 @@ class ClusterAdministration:
             timeout_seconds=timeout_seconds,
             wall_ns=environment.wall_ns,
             forward_promotion=PromotionForwarding(leader, fetch, clock=loop.time, timeout_seconds=timeout_seconds),
+            prepare_removal=lambda member_id: self.failover.prepare_removal(member_id),
             log=log,
         )
         self.leader_transfer = LeaderTransfer(
@@ -93,6 +97,10 @@ class ClusterAdministration:
             timeout_seconds=timeout_seconds,
             log=log,
         )
+        self.failover: Failover = Failover(
+            settings, raft=raft, raft_loop=raft_loop, transfer=self.leader_transfer, tasks=tasks, log=log
+        )
+        peers.report_to(self.failover, self.reconfiguration)
         self.leader_placement = LeaderPlacement(
             environment, settings, membership, raft=raft, writes=raft_loop.writes, transfer=self.leader_transfer
         )

@@ -13,10 +13,12 @@ import logging
 from collections.abc import Callable, Sequence
 
 from etcdkit.base.log import log_warn
-from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import MSG_SNAP
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Message
+from etcdkit.raft.constants import MSG_PROP, MSG_SNAP
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.membership.failover import Failover
 from etcdkit.server.membership.newer_members import NewerMembers
+from etcdkit.server.membership.reconfiguration import Reconfiguration
 from etcdkit.server.membership.removals import Removals
 from etcdkit.state.members import ClusterMembership, Member
 from etcdkit.transport.peer import PeerNetwork, Receiver
@@ -50,6 +52,11 @@ class Peers:
         self.network = connect(self)
         self.newer = NewerMembers(membership, member_id, self.network.server_version)
 
+    def report_to(self, failover: Failover, reconfiguration: Reconfiguration) -> None:
+        """Call this before `start`. Both need `network`, so they are built later."""
+        self._failover = failover
+        self._reconfiguration = reconfiguration
+
     def start(self, remotes: Sequence[Member]) -> None:
         """Add the members to the transport, and `remotes`: members that our log does not contain yet.
 
@@ -78,8 +85,10 @@ class Peers:
         if message.type == MSG_SNAP:
             # Raft may get a snapshot only through `receive_snapshot`, with its database file.
             log_warn(self._log, "dropped a snapshot message that came without a database")
-            return
-        self._raft_loop.receive(message)
+        elif message.type == MSG_PROP:
+            self._failover.receive_proposal(message)
+        else:
+            self._raft_loop.receive(message)
 
     def is_removed(self, member_id: int) -> bool:
         """Whether a member was removed, and may be told so. A member that has failed tells nothing."""
@@ -89,11 +98,21 @@ class Peers:
     def report_unreachable(self, member_id: int) -> None:
         self._raft_loop.report_unreachable(member_id)
 
+    def report_unsent(self, proposal: Message) -> None:
+        self._raft_loop.report_unsent(proposal.entries)
+        for entry in proposal.entries:
+            if entry.type == ENTRY_CONF_CHANGE:
+                self._reconfiguration.on_unsent(entry)
+
+    def report_down(self, member_id: int) -> None:
+        self._failover.on_member_gone(member_id)
+
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         self._raft_loop.report_snapshot(member_id, ok)
 
     def on_removed_here(self) -> None:
         """Another member says that this one was removed."""
+        self._reconfiguration.on_removed_here()
         self._on_removed()
 
     def on_foreign_call(self, peer_urls: Sequence[str]) -> None:

@@ -35,7 +35,7 @@ class MembershipPublisher:
         if self._settings.behavior.publishes_by_v2:
             await self._service.wait_linearizable()  # a member that has just joined does not know the others yet
         if await self._may_use_v2():
-            await self._service.propose_v2_put(attributes_path(member.id), member.attributes_json())
+            await self._service.propose_v2_put(attributes_path(member.id), member.attributes_json(), may_retry=True)
             return
         attributes = membership_pb2.Attributes(
             name=member.name.encode(errors="surrogateescape"),

@@ -78,6 +78,7 @@ class Reconfiguration:
         timeout_seconds: float,
         wall_ns: Callable[[], int],
         forward_promotion: ForwardPromotion,
+        prepare_removal: Callable[[int], Awaitable[None]],
         log: logging.Logger,
     ) -> None:
         self._loop = loop
@@ -94,6 +95,8 @@ class Reconfiguration:
         self._waiting: dict[int, asyncio.Future[Members]] = {}
         self._is_stopped = False
         self._forward_promotion = forward_promotion
+        self._prepare_removal = prepare_removal
+        self._own_removals: set[int] = set()  # the waiting requests that remove this member
         self.promotions_succeeded = 0
         self.promotions_failed: dict[str, int] = {}  # by the text of the refusal
 
@@ -108,9 +111,9 @@ class Reconfiguration:
         return newcomer, await self._change(add_change(newcomer))
 
     async def remove_member(self, member_id: int) -> Members:
-        self._check_somebody_is_left(member_id)
-        if self._is_strict:
-            self._check_removing(member_id)
+        self._check_removal(member_id)
+        await self._prepare_removal(member_id)
+        self._check_removal(member_id)  # a leader transfer takes time, in which a member may have failed
         return await self._change(remove_change(member_id))
 
     async def update_member(self, member_id: int, peer_urls: Sequence[str]) -> Members:
@@ -160,6 +163,11 @@ class Reconfiguration:
                 error=Unhealthy.text,
             )
             raise Unhealthy
+
+    def _check_removal(self, member_id: int) -> None:
+        self._check_somebody_is_left(member_id)
+        if self._is_strict:
+            self._check_removing(member_id)
 
     def _check_somebody_is_left(self, member_id: int) -> None:
         """Refuse to remove the last voter, also without --strict-reconfig-check: upstream panics, and at each start."""
@@ -250,6 +258,8 @@ class Reconfiguration:
         request_id = change.id = self._ids.next_id()
         future: asyncio.Future[Members] = self._loop.create_future()
         self._waiting[request_id] = future
+        if change.type == raft_pb2.ConfChangeRemoveNode and change.node_id == self._member_id:
+            self._own_removals.add(request_id)
         entry = Entry(0, 0, ENTRY_CONF_CHANGE, change.SerializeToString())
         self._raft_loop.propose(entry)
         try:
@@ -259,7 +269,8 @@ class Reconfiguration:
             raise (NeverProposed if self._raft_loop.take_back(entry) else Timeout) from None
         finally:
             del self._waiting[request_id]
-            if future.done() and not future.cancelled() and not isinstance(future.exception(), Stopped):
+            self._own_removals.discard(request_id)
+            if future.done() and not future.cancelled() and not isinstance(future.exception(), (Stopped, Unhealthy)):
                 log_info(
                     self._log,
                     "applied a configuration change through raft",
@@ -277,6 +288,19 @@ class Reconfiguration:
             future.set_result(result.members)
         else:
             future.set_exception(result.error)
+
+    def on_unsent(self, entry: Entry) -> None:
+        """A change never left this member, because the leader is unreachable: its quorum check is outdated."""
+        future = self._waiting.get(raft_pb2.ConfChange.FromString(entry.data).id)
+        if future is not None and not future.done():
+            future.set_exception(Unhealthy())
+
+    def on_removed_here(self) -> None:
+        """Another member has applied the removal of this one, and sends it no more entries."""
+        others = tuple([member for member in self._membership.get_members() if member.id != self._member_id])
+        for request_id in sorted(self._own_removals):
+            if not self._waiting[request_id].done():
+                self._waiting[request_id].set_result(others)
 
     def stop(self) -> None:
         """Refuse new requests, and answer waiting ones with `server stopped`."""

@@ -72,7 +72,7 @@ class Reads:
         self._sliced = SlicedReads(
             lambda step: loop.call_soon(raft_loop.guard, step),
             lambda call_id, result: responses.deliver([(call_id, result)]),
-            lambda call_id: responses.is_wanted(call_id),
+            responses.is_wanted,
             lambda call_id: responses.is_deferred(call_id),
         )
         self.read_indexes_failed = 0
@@ -139,7 +139,7 @@ class Reads:
 
     def on_leader_change(self, leader_id: int) -> None:
         if leader_id:  # requests to the old leader are lost: ask the new one
-            self._queue.give_up_unanswered(self._loop.time())
+            self._queue.give_up_unanswered(float("inf"))
 
     def expire(self, now: float) -> None:
         """Start lost rounds again, and fail the reads that have timed out. Called a few times a second."""

@@ -21,6 +21,13 @@ from etcdkit.state.mvcc.answer import Answer
 # The call id of the server's own proposals that need no answer (lease checkpoints, CORRUPT alarms).
 NO_CALL: Final = 0
 
+# Whether the client for which the member makes a call still waits.
+IsWanted = Callable[[], bool]
+
+
+def always_wanted() -> bool:
+    return True
+
 
 class Responses:
     """The callers of one member, for its proposals and its reads."""
@@ -30,6 +37,7 @@ class Responses:
         self.times = times
         self._loop = loop
         self._own_waiters: dict[int, Callable[[Result], None]] = {}
+        self._own_wanted: dict[int, IsWanted] = {}  # Invariant: has the keys of `_own_waiters`.
         self._next_own_call_id = -1
         self.is_stopped = False  # new requests are refused
         self.connect(ApiListener())
@@ -37,7 +45,12 @@ class Responses:
     def connect(self, listener: ApiListener) -> None:
         """Set the API that gets the results."""
         self._deliver, self.cork = listener.deliver, listener.cork
-        self.is_wanted, self._is_deferred = listener.is_wanted, listener.is_deferred
+        self._is_wanted, self._is_deferred = listener.is_wanted, listener.is_deferred
+
+    def is_wanted(self, call_id: int) -> bool:
+        """Return whether the caller still waits: it has not cancelled, and its deadline has not passed."""
+        own = self._own_wanted.get(call_id)
+        return self._is_wanted(call_id) if own is None else own()
 
     def is_deferred(self, call_id: int) -> bool:
         """Return whether the caller needs no result for this call id."""
@@ -46,15 +59,16 @@ class Responses:
             self.times.forget(call_id)
         return is_deferred
 
-    def own_call_id(self, on_result: Callable[[Result], None]) -> int:
+    def own_call_id(self, on_result: Callable[[Result], None], is_wanted: IsWanted = always_wanted) -> int:
         call_id = self._next_own_call_id
         self._next_own_call_id -= 1
         self._own_waiters[call_id] = on_result
+        self._own_wanted[call_id] = is_wanted
         return call_id
 
-    def own_future(self) -> tuple[int, asyncio.Future[Answer]]:
+    def own_future(self, is_wanted: IsWanted = always_wanted) -> tuple[int, asyncio.Future[Answer]]:
         future: asyncio.Future[Answer] = self._loop.create_future()
-        return self.own_call_id(partial(settle, future)), future
+        return self.own_call_id(partial(settle, future), lambda: not future.done() and is_wanted()), future
 
     def deliver(self, results: list[tuple[int, Result]]) -> None:
         if self.times is not None:
@@ -68,6 +82,7 @@ class Responses:
         """Deliver a result for which the member itself waits; return False if it is for a client."""
         on_result = self._own_waiters.pop(call_id, None)
         if on_result is not None:
+            del self._own_wanted[call_id]
             on_result(result)
         return call_id <= NO_CALL
 

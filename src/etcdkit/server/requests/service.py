@@ -6,7 +6,8 @@ While authentication is on, client requests have auth info. Their permissions ar
 
 A request is refused before it is proposed if it is too large, if too many committed entries are not applied yet, or if
 the space quota is reached. A proposal that is not applied within the timeout gets a timeout error: its outcome is
-unknown. If it still waits for a leader by then, it is withdrawn.
+unknown. If it still waits for a leader by then, it is withdrawn. Until then, the raft loop retries a proposal that is
+known to be lost (see `consensus.inflight_proposals`).
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.requests.apply_times import OPERATIONS
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
-from etcdkit.server.requests.responses import NO_CALL, Responses
+from etcdkit.server.requests.responses import NO_CALL, IsWanted, Responses, always_wanted
 from etcdkit.server.requests.timeout_reasons import NeverProposed, TimeoutReasons
 from etcdkit.state.alarm import NOSPACE, AlarmStore
 from etcdkit.state.apply.applier import Result
@@ -135,20 +136,21 @@ class Service:
         else:
             self._raft_loop.propose(entry)
 
-    def propose_v2_put(self, path: str, value: str) -> asyncio.Future[Answer]:
+    def propose_v2_put(self, path: str, value: str, *, may_retry: bool = False) -> asyncio.Future[Answer]:
         """Propose member attributes or the cluster version as a 3.5 member does: as a v2 request."""
         call_id, future = self._responses.own_future()
         request_id = self._ids.next_id()
         self._waiting[request_id] = call_id
-        self._raft_loop.propose(Entry(0, 0, ENTRY_NORMAL, RequestV2("PUT", path, value).encode(request_id)))
+        entry = _make_v2_entry(request_id, RequestV2("PUT", path, value))
+        self._raft_loop.propose(entry if may_retry else Entry(data=entry.data))
         return future
 
-    def propose_v2(self, request: RequestV2, on_result: Callable[[Result], None]) -> None:
+    def propose_v2(self, request: RequestV2, on_result: Callable[[Result], None], is_wanted: IsWanted) -> None:
         """Propose a request of a v2 client. `on_result` gets a V2Answer, or an EtcdError.
 
         An exception in `on_result` stops the member.
         """
-        self.submit_v2(self._responses.own_call_id(on_result), request)
+        self.submit_v2(self._responses.own_call_id(on_result, is_wanted), request)
 
     def submit_v2(self, call_id: int, request: RequestV2) -> None:
         """As `submit`, for a request of a v2 client."""
@@ -193,9 +195,11 @@ class Service:
 
     # -- the async facade
 
-    async def call(self, kind: int, request: Any, auth_info: AuthInfo | None = None) -> Answer:
+    async def call(
+        self, kind: int, request: Any, auth_info: AuthInfo | None = None, is_wanted: IsWanted = always_wanted
+    ) -> Answer:
         """Propose `request` and wait for its answer. Raise EtcdError."""
-        call_id, future = self._responses.own_future()
+        call_id, future = self._responses.own_future(is_wanted)
         self.submit(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
@@ -228,6 +232,10 @@ class Service:
                 answers.append((call_id, result))
         if answers:
             self._responses.deliver(answers)
+
+    def is_wanted(self, request_id: int) -> bool:
+        call_id = self._waiting.get(request_id, NO_CALL)
+        return call_id != NO_CALL and self._responses.is_wanted(call_id)
 
     # -- called by the server
 
@@ -276,6 +284,7 @@ class Service:
         """Refuse new requests, and answer all waiting ones with `server stopped`."""
         self._responses.is_stopped = True
         waiting = list(self._waiting.values())
+        self._raft_loop.withdraw(set(self._waiting))
         self._waiting.clear()
         self._responses.deliver([(call_id, Stopped()) for call_id in waiting])
         self._reads.stop()

@@ -28,7 +28,7 @@ from etcdkit.base.log import log_warn
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
 from etcdkit.server.membership.v2_agreement import V2Agreement
-from etcdkit.server.requests.responses import settle
+from etcdkit.server.requests.responses import IsWanted, always_wanted, settle
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
@@ -96,7 +96,9 @@ class V2Keys:
         """End a watcher whose client has disconnected."""
         self._v2store.watchers.remove(watcher)
 
-    def propose(self, request: RequestV2, respond: Callable[[Result], None]) -> None:
+    def propose(
+        self, request: RequestV2, respond: Callable[[Result], None], is_wanted: IsWanted = always_wanted
+    ) -> None:
         """Propose a request. `respond` gets a V2Answer, or an EtcdError, in a later turn.
 
         Raise NoSpace, RequestTooLarge.
@@ -107,13 +109,15 @@ class V2Keys:
             raise NoSpace
         if request.prev_exist and not request.value and self.may_update_directories():
             request.time_ns = self.wall_ns()
-        self._propose_if_safe(request, partial(self._respond_later, respond), ASK_SECONDS_MAX)
+        self._propose_if_safe(request, partial(self._respond_later, respond), is_wanted, ASK_SECONDS_MAX)
 
-    def _propose_if_safe(self, request: RequestV2, on_result: Callable[[Result], None], seconds: float) -> None:
+    def _propose_if_safe(
+        self, request: RequestV2, on_result: Callable[[Result], None], is_wanted: IsWanted, seconds: float
+    ) -> None:
         """Propose a request that stops no member. Wait up to `seconds` for the versions of the members."""
         if seconds > 0 and self._newer.is_asking:
             left = seconds - ASK_POLL_SECONDS
-            self._loop.call_later(ASK_POLL_SECONDS, self._propose_if_safe, request, on_result, left)
+            self._loop.call_later(ASK_POLL_SECONDS, self._propose_if_safe, request, on_result, is_wanted, left)
             return
         try:
             self._newer.check_v2()
@@ -122,15 +126,15 @@ class V2Keys:
             return
         if self.agreement.is_needed:
             self.agreement.compare(
-                lambda error: on_result(error) if error else self._propose_if_safe(request, on_result, 0)
+                lambda error: on_result(error) if error else self._propose_if_safe(request, on_result, is_wanted, 0)
             )
         else:
-            self._service.propose_v2(request, on_result)
+            self._service.propose_v2(request, on_result, is_wanted)
 
     async def call(self, request: RequestV2) -> Answer:
         """Propose a request and return its V2Answer. Raise EtcdError."""
         future: asyncio.Future[Answer] = self._loop.create_future()
-        self.propose(request, partial(settle, future))
+        self.propose(request, partial(settle, future), lambda: not future.done())
         return await future
 
     def _respond_later(self, respond: Callable[[Result], None], result: Result) -> None:

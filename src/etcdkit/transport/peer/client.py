@@ -32,6 +32,10 @@ class PeerFailure(Exception):
     """A peer could not be reached, or its response is not that of a peer. The text goes to the log."""
 
 
+class NotConnected(OSError):
+    """A request failed before its first byte was sent."""
+
+
 async def dial(world: World, url: Url) -> ClientConnection:
     """Return a new connection. Raise OSError or PeerFailure."""
     seconds = world.timeouts.dial_seconds
@@ -71,7 +75,10 @@ class ConnectionPool:
 
     async def fetch(self, url: Url, head: bytes, body: bytes = b"") -> HttpAnswer:
         """Send a request and return the response. Raise PeerFailure or OSError."""
-        connection = self._idle.take(url) or await dial(self._world, url)
+        try:
+            connection = self._idle.take(url) or await dial(self._world, url)
+        except (PeerFailure, OSError) as error:
+            raise NotConnected(str(error)) from error
         if self._is_closed:
             connection.close()
             raise PeerFailure("the peer was removed")

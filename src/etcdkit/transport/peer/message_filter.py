@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import LOCAL_MESSAGES, LOCAL_THREADS, MESSAGE_NAMES, MSG_APP, MSG_SNAP
+from etcdkit.raft.constants import LOCAL_MESSAGES, LOCAL_THREADS, MESSAGE_NAMES, MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.transport.peer.world import World
 
 
@@ -88,6 +88,8 @@ def is_well_formed(message: Message) -> bool:
         return False
     if message.type == MSG_APP and message.entries:
         return _are_consecutive(message)
+    if message.type == MSG_PROP:
+        return bool(message.entries)
     if message.type == MSG_SNAP:
         return message.snapshot is not None and not message.snapshot.is_empty()
     return True

@@ -173,6 +173,7 @@ class PeerNetwork:
             if target is not None:
                 target.send(leave_out_covered(its_messages))
             elif member_id != NO_MEMBER:
+                self.world.report_unsent(its_messages)
                 log_debug(
                     self.world.log,
                     "ignored message send request; unknown remote peer target",

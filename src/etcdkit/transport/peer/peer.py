@@ -18,6 +18,7 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_APP, MSG_SNAP
 from etcdkit.transport.peer.client import ConnectionPool
+from etcdkit.transport.peer.down_check import DownCheck
 from etcdkit.transport.peer.message_filter import MessageFilter, name_of
 from etcdkit.transport.peer.pipeline import Pipeline
 from etcdkit.transport.peer.probe import Prober
@@ -45,10 +46,20 @@ class Peer:
         )
         self._snapshots = SnapshotPost(member_id, world=world, picker=self._picker, status=self.status)
         self._prober = Prober(member_id, world=world, picker=self._picker, connections=self._connections)
-        self._writers = {kind: StreamWriter(kind, member_id, world=world, status=self.status) for kind in STREAM_KINDS}
+        self._down_check = DownCheck(member_id, world=world, picker=self._picker)
+        self._writers = {
+            kind: StreamWriter(kind, member_id, world=world, status=self.status, down_check=self._down_check)
+            for kind in STREAM_KINDS
+        }
         self._readers = [
             StreamReader(
-                kind, member_id, world=world, picker=self._picker, status=self.status, message_filter=message_filter
+                kind,
+                member_id,
+                world=world,
+                picker=self._picker,
+                status=self.status,
+                down_check=self._down_check,
+                message_filter=message_filter,
             )
             for kind in STREAM_KINDS
         ]
@@ -77,6 +88,7 @@ class Peer:
 
     def close(self) -> None:
         log_info(self._world.log, "stopping remote peer", remote_peer_id=format_id(self.member_id))
+        self._down_check.close()
         for writer in self._writers.values():
             writer.close()
         self._pipeline.close()
@@ -150,5 +162,6 @@ def _post_all(pipeline: Pipeline, messages: Sequence[Message]) -> int:
 
 def _report_lost(world: World, member_id: int, messages: Sequence[Message]) -> None:
     world.receiver.report_unreachable(member_id)
+    world.report_unsent(messages)
     if any(message.type == MSG_SNAP for message in messages):
         world.receiver.report_snapshot(member_id, False)

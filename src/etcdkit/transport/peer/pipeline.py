@@ -17,6 +17,7 @@ from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.transport.peer.client import (
     ConnectionPool,
+    NotConnected,
     PeerFailure,
     RefusedAsRemoved,
     check_post_answer,
@@ -123,5 +124,7 @@ class Pipeline:
         self._world.receiver.report_unreachable(self._member_id)
         if message.type == MSG_SNAP:
             self._world.receiver.report_snapshot(self._member_id, False)
+        if isinstance(error, NotConnected):
+            self._world.report_unsent([message])
         if isinstance(error, RefusedAsRemoved):
             self._world.receiver.on_removed_here()

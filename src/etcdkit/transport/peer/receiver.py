@@ -28,6 +28,12 @@ class Receiver(Protocol):
     def report_unreachable(self, member_id: int) -> None:
         """A message to that member was lost. May be called during `PeerNetwork.send`."""
 
+    def report_unsent(self, proposal: Message) -> None:
+        """No byte of this MsgProp was sent, and none will be. May be called during `PeerNetwork.send`."""
+
+    def report_down(self, member_id: int) -> None:
+        """That member's process has exited, as far as the network can tell: see `down_check`."""
+
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         """A snapshot was sent to that member, or could not be sent."""
 

@@ -25,6 +25,7 @@ from etcdkit.transport.peer.client import (
     dial,
     request_head,
 )
+from etcdkit.transport.peer.down_check import DownCheck
 from etcdkit.transport.peer.frames import FrameError
 from etcdkit.transport.peer.message_filter import MessageFilter
 from etcdkit.transport.peer.status import PeerStatus
@@ -50,6 +51,7 @@ class StreamReader:
         world: World,
         picker: UrlPicker,
         status: PeerStatus,
+        down_check: DownCheck,
         message_filter: MessageFilter,
     ) -> None:
         self.kind = kind
@@ -57,6 +59,7 @@ class StreamReader:
         self._world = world
         self._picker = picker
         self._status = status
+        self._down_check = down_check
         self._message_filter = message_filter
         self._path = f"{kind.path}/{world.own_id}"
         self._log_info("started stream reader with remote peer")
@@ -87,7 +90,9 @@ class StreamReader:
             self._status.server_version = body.headers.get("x-server-version", "")
             self._status.activate()
             self._log_info("established TCP streaming connection with remote peer")
+            self._down_check.on_stream_opened()
             self._lost(await self._wait_lost(body))
+            self._down_check.on_stream_closed()
         finally:
             if connection is not None:
                 connection.close()

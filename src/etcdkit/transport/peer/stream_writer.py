@@ -19,6 +19,7 @@ from typing import Protocol
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
+from etcdkit.transport.peer.down_check import DownCheck
 from etcdkit.transport.peer.status import PeerStatus
 from etcdkit.transport.peer.stream_kind import StreamKind
 from etcdkit.transport.peer.world import World
@@ -36,11 +37,14 @@ class OutgoingStream(Protocol):
 class StreamWriter:
     """One kind of stream to one peer; see the top of the file."""
 
-    def __init__(self, kind: StreamKind, member_id: int, *, world: World, status: PeerStatus) -> None:
+    def __init__(
+        self, kind: StreamKind, member_id: int, *, world: World, status: PeerStatus, down_check: DownCheck
+    ) -> None:
         self.kind = kind
         self._member_id = member_id
         self._world = world
         self._status = status
+        self._down_check = down_check
         self._stream: OutgoingStream | None = None
         self._encode: Callable[[Message], bytes] = kind.encoder()
         self._timer: asyncio.TimerHandle | None = None
@@ -55,6 +59,7 @@ class StreamWriter:
 
     def attach(self, stream: OutgoingStream) -> None:
         """Use this connection from now on."""
+        self._down_check.on_stream_opened()
         if self._stream is not None:
             self._close_stream()
             self._log_warn("closed TCP streaming connection with remote peer")
@@ -145,6 +150,7 @@ class StreamWriter:
             self._timer = None
         if stream is not None:
             stream.abort()
+            self._down_check.on_stream_closed()
 
     def _log_info(self, text: str) -> None:
         log_info(self._world.log, text, **self._fields())

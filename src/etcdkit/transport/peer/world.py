@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.pb.raft_values import Message
+from etcdkit.raft.constants import MSG_PROP
 from etcdkit.transport.peer.counters import PeerCounters
 from etcdkit.transport.peer.receiver import Receiver
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
@@ -34,6 +36,12 @@ class World:
     @property
     def own_id(self) -> str:
         return format_id(self.identity.member_id)
+
+    def report_unsent(self, messages: Sequence[Message]) -> None:
+        """These messages were dropped before their first byte. Raft itself repeats all but proposals."""
+        for message in messages:
+            if message.type == MSG_PROP:
+                self.receiver.report_unsent(message)
 
     def start(self, work: Coroutine[object, object, None]) -> asyncio.Task[None]:
         return self.tasks.start(work)

@@ -44,13 +44,23 @@ def test_gates_set_their_features(read, source):
     config = read(source, "InitialCorruptCheck=true, CompactHashCheck = 1,,FastLeaseKeepAlive=False")
 
     assert (config.initial_corrupt_check, config.compact_hash_check_enabled) == (True, True)
-    assert enabled(config) == {"InitialCorruptCheck", "CompactHashCheck", "TxnModeWriteWithSharedBuffer"}
+    assert enabled(config) == {
+        "InitialCorruptCheck",
+        "CompactHashCheck",
+        "TxnModeWriteWithSharedBuffer",
+        "FastFailover",
+    }
 
 
 def test_a_repeated_flag_adds_up(read):
     config = read("flag", "InitialCorruptCheck=true,LeaseCheckpoint=true", "feature-gates=LeaseCheckpoint=false")
 
-    assert enabled(config) == {"InitialCorruptCheck", "TxnModeWriteWithSharedBuffer", "FastLeaseKeepAlive"}
+    assert enabled(config) == {
+        "InitialCorruptCheck",
+        "TxnModeWriteWithSharedBuffer",
+        "FastLeaseKeepAlive",
+        "FastFailover",
+    }
 
 
 @pytest.mark.parametrize("text", ["AllAlpha=true,PriorityRequest=false", "PriorityRequest=false,AllAlpha=true"])

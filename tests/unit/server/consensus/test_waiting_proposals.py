@@ -66,9 +66,8 @@ def test_a_proposal_as_leader_is_dropped_if_another_member_leads(tmp_path: Path)
                 await until(lambda: member.raft_loop._writes.is_writing)
                 member.raft_loop.propose_as_leader(put_entry(member, b"late"))
                 member.raft_loop.propose(put_entry(member, b"ordinary"))
-                member.raft_loop.receive(
-                    Message(MSG_HEARTBEAT, to=member.member_id, from_=2, term=member.raft.term + 1)
-                )
+                term, commit = member.raft.term + 1, log_end + 1 + MANY
+                member.raft_loop.receive(Message(MSG_HEARTBEAT, to=member.member_id, from_=2, term=term, commit=commit))
                 await until(lambda: member.raft.leader_id == 2)
             await until(lambda: not member.raft_loop._proposals._as_leader)
             await until(lambda: any(message.type == MSG_PROP for message in member.network.sent))

@@ -87,6 +87,7 @@ class ClusterDouble:
             timeout_seconds=settings.get("timeout_seconds", 10.0),
             wall_ns=lambda: int(WALL_SECONDS * 1e9),
             forward_promotion=self._forward,
+            prepare_removal=lambda member_id: asyncio.sleep(0),
             **common,
         )
         self.leader_transfer = LeaderTransfer(

@@ -53,6 +53,8 @@ class Recorder:
     def __init__(self) -> None:
         self.received: list[Message] = []
         self.unreachable: list[int] = []
+        self.unsent: list[Message] = []
+        self.down: list[int] = []
         self.snapshots_reported: list[tuple[int, bool]] = []
         self.snapshots: list[tuple[Message, str]] = []
         self.removed: set[int] = set()
@@ -69,6 +71,12 @@ class Recorder:
 
     def report_unreachable(self, member_id: int) -> None:
         self.unreachable.append(member_id)
+
+    def report_unsent(self, proposal: Message) -> None:
+        self.unsent.append(proposal)
+
+    def report_down(self, member_id: int) -> None:
+        self.down.append(member_id)
 
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         self.snapshots_reported.append((member_id, ok))

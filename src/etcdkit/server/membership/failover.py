@@ -1,0 +1,105 @@
+"""Fast failover: replaces a leader that is known to be gone, without waiting for the election timeout.
+
+    its process has exited      (see transport.peer.down_check)  \\  followers forget it, and start a pre-vote,
+    it was removed                                               /  one after the other in the order of their ids
+    it is about to be removed   it transfers its leadership first
+
+A wrong suspicion deposes no leader. A pre-vote changes no term, and members that still hear the leader ignore it: a
+majority must have lost the leader. So this needs --pre-vote. A leader that is only silent keeps its election timeout.
+
+Reads and leases stay safe. Neither assumes that a leader keeps its role for some time: see raft.reads and
+leases.leadership_check.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import Final
+
+from etcdkit.base.ids import format_id
+from etcdkit.base.log import log_info
+from etcdkit.base.tasks import TaskOwner
+from etcdkit.pb import raft_pb2
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Message
+from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.membership.leader_transfer import LeaderTransfer
+from etcdkit.server.settings import ServerSettings
+
+# The first follower waits until the others have noticed the loss, too.
+FIRST_DELAY_TICKS: Final = 0.1
+# Two followers split the vote if they start less than half a round trip apart, and a tick is at least a round trip.
+STAGGER_TICKS: Final = 0.5
+# The follower with the longest log may have asked too early. After so many attempts, the election timeout decides.
+ATTEMPTS_MAX: Final = 3
+
+
+class Failover:
+    """See the top of the file."""
+
+    def __init__(
+        self,
+        settings: ServerSettings,
+        *,
+        raft: RaftNode,
+        raft_loop: RaftLoop,
+        transfer: LeaderTransfer,
+        tasks: TaskOwner,
+        log: logging.Logger,
+    ) -> None:
+        self._settings = settings
+        self._raft = raft
+        self._raft_loop = raft_loop
+        self._transfer = transfer
+        self._tasks = tasks
+        self._log = log
+
+    def on_member_gone(self, member_id: int) -> None:
+        """A member has exited, or was removed."""
+        raft, settings = self._raft, self._settings
+        if not (settings.fast_failover and settings.pre_vote and raft.is_following(member_id)):
+            return
+        log_info(self._log, "the leader is gone; electing a new one", leader_member_id=format_id(member_id))
+        raft.forget_leader()
+        self._raft_loop.schedule()
+        voters = sorted(set(raft.conf_state.voters) - {member_id})
+        if raft.id in voters:
+            self._tasks.start(self._campaign(raft.term, voters))
+
+    async def _campaign(self, term: int, voters: list[int]) -> None:
+        raft = self._raft
+        delay_ticks = FIRST_DELAY_TICKS + STAGGER_TICKS * voters.index(raft.id)
+        for _ in range(ATTEMPTS_MAX):
+            await asyncio.sleep(delay_ticks * self._settings.tick_seconds)
+            if raft.term != term or raft.leader_id:
+                return
+            raft.campaign()
+            self._raft_loop.schedule()
+            delay_ticks = STAGGER_TICKS * len(voters)
+
+    async def prepare_removal(self, member_id: int) -> None:
+        """Transfer the leadership, if this member leads and is the one to be removed."""
+        if self._must_hand_over(member_id):
+            await self._transfer.hand_over()
+
+    def receive_proposal(self, message: Message) -> None:
+        """Give another member's MsgProp to raft; after a leader transfer, if it removes this leader."""
+        for entry in message.entries:
+            if entry.type == ENTRY_CONF_CHANGE and self._must_hand_over(_removed_id(entry)):
+                self._tasks.start(self._receive_after_transfer(message))
+                return
+        self._raft_loop.receive(message)
+
+    async def _receive_after_transfer(self, message: Message) -> None:
+        await self._transfer.hand_over()
+        self._raft_loop.receive(message)
+
+    def _must_hand_over(self, removed_id: int) -> bool:
+        return self._settings.fast_failover and self._raft.is_leader and removed_id == self._raft.id
+
+
+def _removed_id(entry: Entry) -> int:
+    """Return the member that a membership change removes; 0 if it does something else."""
+    change = raft_pb2.ConfChange.FromString(entry.data)
+    return change.node_id if change.type == raft_pb2.ConfChangeRemoveNode else 0
