@@ -5,7 +5,10 @@ import shutil
 import pytest
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.embed import open_server
 from etcdkit.server.bootstrap.from_snapshot import restore
+from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference_cluster import start_reference_cluster
@@ -57,3 +60,45 @@ def test_auto_join_refuses_the_log_of_another_cluster(tmp_path):
 
         assert member.running.process.wait(PATIENCE_SECONDS) == 1
         assert "but the log is of cluster" in member.log_path.read_text()
+
+
+def test_a_missing_log_is_refused_before_anything_is_created(tmp_path):
+    run(live(tmp_path / "data", tmp_path / "wal", puts=1))
+
+    with pytest.raises(StorageError, match="has no log. Check --wal-dir"):
+        run(live(tmp_path / "data", tmp_path / "mount/wal"))
+
+    assert not (tmp_path / "mount").exists()
+
+
+@pytest.mark.parametrize("step", ["check_same_cluster", "making_store", "open_backend"])
+def test_a_volume_that_arrives_during_a_start_keeps_its_files(tmp_path, monkeypatch, step):
+    volume, point, original = tmp_path / "volume", tmp_path / "point", getattr(open_server, step)
+    run(live(volume / "data", volume / "wal", puts=3))
+    before = set(volume.rglob("*"))
+
+    def mount_first(*arguments):
+        point.rename(tmp_path / "hidden")
+        point.symlink_to(volume)
+        return original(*arguments)
+
+    monkeypatch.setattr(open_server, step, mount_first)
+    with pytest.raises(StorageError):
+        run(live(point / "data", point / "wal"))
+    monkeypatch.undo()
+
+    assert set(volume.rglob("*")) == before
+    run(live(point / "data", point / "wal", puts=1))
+
+
+def test_a_refused_migration_leaves_the_directory_to_upstream(tmp_path):
+    source, data = tmp_path / "source", tmp_path / "data"
+    run(live(source, source / "member/wal", puts=5))
+    export_data_dir(DataDir(source), data)
+    run(live(tmp_path / "other", tmp_path / "short-wal"))
+    before = set(data.rglob("*"))
+
+    with pytest.raises(StorageError, match="but the log ends at"):
+        run(live(data, tmp_path / "short-wal"))
+
+    assert set(data.rglob("*")) == before

@@ -1,0 +1,165 @@
+"""Scripts for upstream copy, empty and replace member/snap and member/wal. None of them may lead to old data."""
+
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from etcdkit import Client
+from tests.clients.machine import GO_VERSIONS, go_etcd
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import clean_environment, free_port, reference_binary, start_reference_etcd
+
+QUICK = ("--heartbeat-interval=20", "--election-timeout=200")
+REPLACE = "rm -r $M/snap $M/wal; mv default.etcd/member/* $M"
+OVERLAY = "cp -r default.etcd/member data"
+ONLY_DB = "rm -r $M/snap/* $M/wal; cp default.etcd/member/snap/db $M/snap"
+
+
+class Host:
+    """One member in `data`, whose only key is `k`."""
+
+    def __init__(self, folder):
+        self.folder, self.member = folder, folder / "data/member"
+        self.ports = {"client_port": free_port(), "peer_port": free_port()}
+        self.flags = [*QUICK]
+
+    @contextmanager
+    def serving(self, binary=None):
+        options = {"binary": binary or ours_binary("etcd"), "flags": self.flags, **self.ports}
+        with (
+            start_reference_etcd(self.folder, data_dir=self.member.parent, **options) as server,
+            Client(server.client_url, timeout=PATIENCE_SECONDS) as client,
+        ):
+            yield client
+
+    def swap(self, value, binary=None):
+        """Start, replace the value, stop; return the value that was served."""
+        with self.serving(binary) as client:
+            found = client.get("k")
+            client.put("k", value)
+            return found.text if found else None
+
+    def shell(self, script):
+        environment = clean_environment({"M": str(self.member)})
+        subprocess.run(["sh", "-ec", script], cwd=self.folder, env=environment, check=True)
+
+    def restore_after_mistake(self, etcdutl, flags="--data-dir default.etcd"):
+        """Leave "mistake" in the member, and a restore of "good" in `default.etcd`."""
+        with self.serving() as client:
+            client.put("k", "good")
+            self.shell(
+                f"{reference_binary('etcdctl')} --endpoints 127.0.0.1:{self.ports['client_port']} snapshot save s.db"
+            )
+            for _ in range(20):
+                client.put("k", "mistake")
+        url = f"http://127.0.0.1:{self.ports['peer_port']}"
+        flags += f" --initial-cluster default={url} --initial-advertise-peer-urls {url}"
+        self.shell(f"{etcdutl} snapshot restore s.db {flags}")
+
+
+@pytest.fixture
+def host(tmp_path):
+    return Host(tmp_path)
+
+
+@pytest.mark.parametrize("version", GO_VERSIONS)
+def test_a_restore_by_upstream_replaces_the_store_and_upstream_then_refuses(host, version):
+    host.restore_after_mistake(go_etcd(version) / "etcdutl")
+    host.shell(REPLACE)
+
+    assert host.swap("new") == "good"
+    for _ in range(2):  # the second start finds the empty db that the first one left
+        with pytest.raises(RuntimeError, match="exited with"):
+            host.swap("wrong", go_etcd(version) / "etcd")
+    assert host.swap("newer") == "new"
+    assert not (host.member / "snap/db").exists()
+
+
+@pytest.mark.parametrize(
+    ("script", "flag"),
+    [(REPLACE, "--auto-join"), (OVERLAY, "--snapshot-count=2"), (f"{REPLACE}; rm $M/store/marked", "--name=default")],
+    ids=["auto-join", "beside old snapshots", "store of an earlier release"],
+)
+def test_a_restore_is_served_and_the_old_data_is_kept(host, script, flag):
+    host.flags.append(flag)
+    host.restore_after_mistake(ours_binary("etcdutl"), flags="")
+    old_snapshots = {path.name for path in host.member.glob("snap/*.snap")}
+    host.shell(script)
+
+    assert host.swap("new") == "good"
+    assert host.swap("newer") == "new"
+    (aside,) = host.member.glob("replaced-*")
+    assert script != OVERLAY or old_snapshots == {path.name for path in aside.glob("member/snap/*.snap")}
+    host.shell(f"mv {aside} old; rm -r data; {ours_binary('etcdutl')} snapshot restore old --data-dir data")
+    assert host.swap("") == "mistake"
+
+
+def test_the_db_of_a_restore_is_enough_and_upstream_does_not_serve_the_log_alone(host):
+    host.restore_after_mistake(reference_binary("etcdutl"))
+    host.shell(ONLY_DB)
+
+    with host.serving() as client:
+        assert client.get("k").text == "good"
+        wait_until(lambda: any(host.member.glob("snap/*.snap")))
+    with pytest.raises(RuntimeError, match="exited with"):
+        host.swap("wrong", reference_binary("etcd"))
+    assert host.swap("new") == "good"
+
+
+@pytest.mark.parametrize("version", GO_VERSIONS)
+@pytest.mark.parametrize("snapshot_count", [1, 1000])
+def test_after_a_migration_upstream_serves_the_current_data_or_refuses(host, version, snapshot_count):
+    upstream = go_etcd(version) / "etcd"
+    host.flags.append(f"--snapshot-count={snapshot_count}")
+    host.swap("old", upstream)
+    assert host.swap("ours") == "old"
+    assert not (host.member / "snap/db").exists()
+
+    try:
+        assert host.swap("upstream", upstream) == "ours"
+        current = "upstream"
+    except RuntimeError as error:
+        assert "exited with" in str(error) and any(host.member.glob("snap/*.snap"))
+        current = "ours"
+
+    assert host.swap("") == current
+
+
+@pytest.mark.parametrize(
+    ("script", "served"),
+    [
+        ("rm -r $M/snap $M/wal", None),
+        ("touch $M/wal/0.tmp $M/wal/x.wal.broken; rm $M/snap/* $M/wal/*.wal", None),
+        ("rm -r $M/snap $M/wal; cp -r cold/* $M", "old"),
+        ("cp -r cold/* $M", "old"),
+        ("cp cold/snap/db $M/snap", "new"),
+        ("rm -r $M/snap", "new"),
+        ("mv $M was; mkdir $M; cp -r was/snap was/wal $M", "new"),
+        ("rm $M/store/marked $M/snap/keys-*; mv $M/snap/db.imported $M/snap/db", "new"),  # as earlier releases left it
+    ],
+)
+def test_other_scripts_give_the_data_that_upstream_would_serve(host, script, served):
+    host.swap("old", reference_binary("etcd"))
+    host.shell("cp -r $M cold")
+    host.swap("new")
+
+    host.shell(script)
+
+    assert host.swap("") == served
+    assert not (host.member / "snap/db").exists()
+
+
+def test_a_db_of_another_member_is_refused(host, tmp_path):
+    (tmp_path / "other").mkdir()
+    Host(tmp_path / "other").swap("foreign", reference_binary("etcd"))
+    with host.serving() as client:
+        for _ in range(9):
+            client.put("k", "own")
+    host.shell("cp other/data/member/snap/db $M/snap")
+
+    with pytest.raises(RuntimeError, match="has no log that continues it"):
+        host.swap("")
+    host.shell("rm $M/snap/db")
+    assert host.swap("") == "own"

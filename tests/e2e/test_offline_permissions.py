@@ -1,0 +1,46 @@
+"""Tools that run as another user than the member."""
+
+import subprocess
+
+import pytest
+
+from etcdkit.admin.archive.verify import verify_archive
+from etcdkit.cli.etcdutl.main import run as etcdutl
+from tests.ours import ours_binary
+from tests.reference import start_reference_etcd
+from tests.unit.base.test_folders import USER, needs_root
+
+
+@needs_root
+def test_root_keeps_the_owner_of_a_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    start_reference_etcd(tmp_path, binary=ours_binary("etcd")).stop()
+    subprocess.run(f"mkdir restored exported copy; chown -R {USER}:{USER + 1} *", shell=True, check=True)
+
+    for line in (
+        "defrag --data-dir default.etcd",
+        "snapshot restore default.etcd --data-dir restored --wal-dir log",
+        "defrag --data-dir restored",
+        "export-data-dir exported --data-dir default.etcd",
+        "migrate --data-dir exported --target-version 3.6",
+        "backup --data-dir default.etcd --backup-dir copy",
+    ):
+        assert etcdutl(line.split()) == 0
+        assert {(path.stat().st_uid, path.stat().st_gid) for path in tmp_path.rglob("*")} == {(USER, USER + 1)}, line
+
+
+@pytest.mark.needs("namespaces")
+def test_a_snapshot_is_saved_into_a_folder_that_cannot_be_listed(tmp_path):
+    def save(program, flag):
+        # In a user namespace, the mode holds for root, too.
+        subprocess.run(["unshare", "-U", ours_binary(program), "snapshot", "save", flag, drop / program], check=True)
+        verify_archive(drop / program)
+
+    drop = tmp_path / "drop"
+    drop.mkdir(mode=0o300)
+    try:
+        with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
+            save("etcdctl", f"--endpoints={server.endpoint}")
+        save("etcdutl", f"--data-dir={server.data_dir}")
+    finally:
+        drop.chmod(0o700)
