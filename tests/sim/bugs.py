@@ -30,23 +30,15 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.segment import Segment
+from tests.sim import scripts
 from tests.sim.planting import (
     Bug,
     Patch,
     alone,
     churning,
-    divided,
-    divided_five,
-    divided_growing,
     dueling,
-    hanging,
     overtaken,
-    overtaken_and_lagging,
-    reading,
     rushing,
-    stopping,
-    torn,
-    torn_wide,
 )
 from tests.sim.server_bugs import SERVER_BUGS
 
@@ -241,7 +233,9 @@ BUGS: dict[str, Bug] = {
         patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
     ),
     "a restart forgets the vote": Bug(Faults(forgets_vote=True), world=dueling),
-    "a restart trusts a log that is not synced": Bug(Faults(trusts_unsynced_log=True), world=torn, first=50),
+    "a restart trusts a log that is not synced": Bug(
+        Faults(trusts_unsynced_log=True), script=scripts.kill_in_a_write_then_power_cut
+    ),
     "entries are applied twice after a restart": Bug(Faults(forgets_index=True)),
     "the consistent index is durable before its effects": Bug(
         patch=Patch(VirtualBackend, "end_entry", end_entry_apart)
@@ -249,39 +243,46 @@ BUGS: dict[str, Bug] = {
     "a put is acknowledged before it is committed": Bug(Faults(acknowledges_early=True)),
     "a member alone tells before its disk holds it": Bug(patch=Patch(WriteQueue, "sync", tell_unsynced), world=alone),
     "a commit is noted of entries that a waiting write replaces": Bug(
-        patch=Patch(SnapshotCreator, "poll", note_what_waits), world=hanging, first=1178
+        patch=Patch(SnapshotCreator, "poll", note_what_waits), script=scripts.snapshot_while_a_replacing_write_waits
     ),
     "a hard state goes back behind a commit that was noted": Bug(
-        patch=Patch(Encoder, "encode", note_older_commit), world=stopping
+        patch=Patch(Encoder, "encode", note_older_commit), script=scripts.snapshot_while_an_older_hard_state_waits
     ),
     "a last write that lost its first sectors is refused": Bug(
-        patch=Patch(Segment, "_has_later_write", refuse_any_hole), world=torn_wide
+        patch=Patch(Segment, "_has_later_write", refuse_any_hole), script=scripts.power_cuts_in_writes
     ),
-    "votes count twice": Bug(patch=Patch(Tracker, "tally_votes", count_votes_twice)),
+    "votes count twice": Bug(
+        patch=Patch(Tracker, "tally_votes", count_votes_twice), script=scripts.two_candidates_in_one_term
+    ),
     "an old term's entry commits by counting": Bug(
         patch=Patch(RaftLog, "maybe_commit", commit_any_term), world=churning
     ),
     "a follower appends without the consistency check": Bug(
-        patch=Patch(RaftLog, "maybe_append", append_unchecked), world=churning
+        patch=Patch(RaftLog, "maybe_append", append_unchecked),
+        script=scripts.old_leader_returns_with_a_conflicting_entry,
     ),
     "a read is answered without confirmation": Bug(patch=Patch(reads, "_confirm", confirm_at_once), world=overtaken),
     "a learner that asks confirms its read": Bug(
-        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners), world=divided_growing
+        patch=confirm_with(lambda raft, member: member in raft.tracker.membership.learners),
+        script=scripts.old_leader_keeps_a_learner,
     ),
     "a voter that asks confirms its read without a quorum": Bug(
         patch=confirm_with(lambda raft, member: member != raft.id and member in raft.tracker.membership.incoming),
-        world=divided_five,
+        script=scripts.old_leader_keeps_a_voter,
     ),
     "a follower ignores the term of an old leader": Bug(
-        patch=Patch(step, "_settle_term", ignore_older_term), world=overtaken_and_lagging
+        patch=Patch(step, "_settle_term", ignore_older_term),
+        script=scripts.follower_of_the_new_leader_hears_only_the_old_one,
     ),
     "a read does not wait for its index": Bug(patch=Patch(ReadQueue, "confirm", confirm_for_now)),
     "a context of reads is used again": Bug(
-        patch=Patch(Reads, "close_read_round", reuse_context), world=divided, first=111
+        patch=Patch(Reads, "close_read_round", reuse_context), script=scripts.read_confirmation_arrives_twice
     ),
     "keys of v2 clients expire by each member's own clock": Bug(
-        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock)
+        patch=Patch(V2Store, "delete_expired_keys", expire_by_own_clock), script=scripts.follower_applies_v2_expiry_late
     ),
-    "a read sees half of a write": Bug(patch=Patch(Keyspace, "__init__", ignore_open_write), world=reading),
+    "a read sees half of a write": Bug(
+        patch=Patch(Keyspace, "__init__", ignore_open_write), script=scripts.reads_during_a_large_delete
+    ),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
 } | SERVER_BUGS

@@ -9,17 +9,21 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from etcdkit.sim.faults import Faults
+from etcdkit.sim.run import run_seed
 from etcdkit.sim.settings import (
     CAMPAIGN,
     CRASH,
     HANGING_DISK,
-    MEMBERS,
     PARTITION,
-    STOP,
     TORN_WRITE,
     Settings,
     choose_settings,
 )
+from tests.sim.scripted import ScriptedRun
+
+# So many that chance does not decide: a script shows its bug in most seeds, random faults in about a third.
+SCRIPTED_SEEDS_MAX = 20
+RANDOM_SEEDS_MAX = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,110 +75,9 @@ def dueling(seed: int) -> Settings:
     )
 
 
-def torn(seed: int) -> Settings:
-    """Few writes, many of them torn, and the power goes before the next."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(TORN_WRITE,),
-        trouble_seconds=0.8,
-        chaos_seconds=16.0,
-        clients=3,
-        watchers=1,
-        think_seconds=0.1,
-        read_share=0.9,
-        loss=0.0,
-        duplication=0.0,
-        reordering=0.0,
-        delay_seconds=0.005,
-        snapshot_count=10_000,
-        pre_vote=True,
-        check_quorum=True,
-        has_lease_keepers=False,
-    )
-
-
-def torn_wide(seed: int) -> Settings:
-    """As `torn`, and each write has several sectors, of which any may be lost."""
-    return replace(torn(seed), value_bytes=1500, read_share=0.3, entries_per_message_bytes=1 << 20)
-
-
-def hanging(seed: int) -> Settings:
-    """Writes wait for disks that hang, while leaders change and snapshots wait for a store that is slow."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(HANGING_DISK, CAMPAIGN, PARTITION),
-        trouble_seconds=0.5,
-        chaos_seconds=12.0,
-        clients=6,
-        think_seconds=0.05,
-        read_share=0.2,
-        loss=0.1,
-        reordering=0.0,
-        delay_seconds=0.03,
-        is_disk_busy=True,
-        commit_interval_seconds=0.1,
-        commit_seconds=1.0,
-        congested_steps=1_000_000,
-        snapshot_count=4,
-        catchup_entries=20,
-        entries_per_message_bytes=1,
-        inflight_messages=512,
-        has_lease_keepers=False,
-        has_quick_elections=False,
-        pre_vote=False,
-        check_quorum=False,
-    )
-
-
-def stopping(seed: int) -> Settings:
-    """Members stop in order and read their logs again, snapshots are frequent, disks hang."""
-    return replace(
-        usual(seed),
-        members=3,
-        troubles=(HANGING_DISK, CAMPAIGN, STOP),
-        trouble_seconds=0.7,
-        chaos_seconds=16.0,
-        clients=8,
-        watchers=1,
-        think_seconds=0.03,
-        read_share=0.2,
-        loss=0.0,
-        reordering=0.1,
-        duplication=0.0,
-        delay_seconds=0.005,
-        is_disk_busy=True,
-        commit_interval_seconds=0.1,
-        commit_seconds=0.0,
-        snapshot_count=8,
-        catchup_entries=20,
-    )
-
-
 def alone(seed: int) -> Settings:
     """One member that applies while its disk is at work, and loses its power."""
     return replace(usual(seed), members=1, troubles=(CRASH, TORN_WRITE), trouble_seconds=0.5, is_disk_busy=False)
-
-
-def reading(seed: int) -> Settings:
-    """Many reads and no troubles, so that some reads come between the slices of a write."""
-    return replace(
-        usual(seed), troubles=(), chaos_seconds=1.0, clients=8, think_seconds=0.002, read_share=0.6, loss=0.0
-    )
-
-
-def divided(seed: int) -> Settings:
-    """Old leaders are asked while new ones are written to."""
-    return replace(
-        usual(seed),
-        troubles=(PARTITION,),
-        trouble_seconds=1.0,
-        clients=8,
-        think_seconds=0.05,
-        read_share=0.5,
-        check_quorum=False,
-    )
 
 
 def quiet(seed: int) -> Settings:
@@ -212,24 +115,6 @@ def overtaken(seed: int) -> Settings:
     )
 
 
-def divided_five(seed: int) -> Settings:
-    """An old leader may keep one follower, while the three others elect a new one."""
-    return replace(overtaken(seed), members=5)
-
-
-def overtaken_and_lagging(seed: int) -> Settings:
-    """A follower applies late, so it needs the new leader's index to answer right."""
-    return replace(
-        overtaken(seed),
-        trouble_seconds=1.5,
-        chaos_seconds=16.0,
-        read_share=0.8,
-        commit_interval_seconds=0.1,
-        commit_seconds=0.3,
-        congested_steps=2,
-    )
-
-
 def rushing(seed: int) -> Settings:
     """Members campaign while their disks hang, and lose their power."""
     return replace(
@@ -263,19 +148,27 @@ def replaying(seed: int) -> Settings:
     )
 
 
-def divided_growing(seed: int) -> Settings:
-    """An old leader may keep a learner."""
-    return replace(overtaken(seed), troubles=(PARTITION, MEMBERS), strict_reconfig_check=False)
-
-
 @dataclass(frozen=True, slots=True)
 class Bug:
-    """`world` returns settings that give the bug a chance to show; `first`: the seed to begin with."""
+    """It shows under the faults of its `script`, or else under random ones with the settings that `world` returns."""
 
     faults: Faults = field(default_factory=Faults)
     patch: Patch | None = None
     world: Callable[[int], Settings] | None = usual  # None: exactly the run of `make sim`
-    first: int = 0
+    script: Callable[[ScriptedRun], None] | None = None
+
+    def find_fault(self, seed: int) -> str:
+        with self.planted():
+            if self.script:
+                return ScriptedRun(self.script, seed, self.faults).find_fault()
+            return run_seed(seed, faults=self.faults, settings=self.world(seed) if self.world else None).fault
+
+    def hunt(self) -> str:
+        """Return the first seed that shows the bug, with its fault; nothing if none does."""
+        for seed in range(SCRIPTED_SEEDS_MAX if self.script else RANDOM_SEEDS_MAX):
+            if fault := self.find_fault(seed):
+                return f"seed {seed}: {fault}"
+        return ""
 
     @contextmanager
     def planted(self) -> Iterator[None]:

@@ -22,14 +22,15 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.send import SnapshotSender
 from etcdkit.server.upkeep.compaction_policy import PeriodicCompactor
-from etcdkit.sim.settings import CAMPAIGN, CRASH, HANGING_DISK, MEMBERS, PARTITION, PAUSE, TORN_WRITE, Settings
+from etcdkit.sim.settings import CAMPAIGN, CRASH, HANGING_DISK, MEMBERS, PARTITION, PAUSE, Settings
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.members import MembershipChange
 from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.bolt.import_bolt import build_version
-from tests.sim.planting import Bug, Patch, quiet, replaying, usual
+from tests.sim import scripts
+from tests.sim.planting import Bug, Patch, replaying, usual
 
 
 def leasing(seed: int) -> Settings:
@@ -73,18 +74,6 @@ def snapping(seed: int) -> Settings:
     )
 
 
-def snapping_and_dying(seed: int) -> Settings:
-    """Snapshots are sent all the time, and members die in their writes, also while they install one."""
-    return replace(
-        snapping(seed),
-        troubles=(CRASH, TORN_WRITE),
-        trouble_seconds=1.0,
-        snapshot_count=4,
-        commit_interval_seconds=0.1,
-        commit_seconds=0.0,
-    )
-
-
 def changing(seed: int) -> Settings:
     """Members join, are promoted and leave all the time."""
     return replace(
@@ -105,29 +94,6 @@ def promoting(seed: int) -> Settings:
 def guarded(seed: int) -> Settings:
     """Permissions change often."""
     return replace(usual(seed), clients=6, auth_share=0.2, think_seconds=0.05, chaos_seconds=12.0)
-
-
-def taking_over(seed: int) -> Settings:
-    """As `leasing`, and a new leader is elected at once when the old one is cut off."""
-    return replace(
-        leasing(seed), troubles=(PARTITION,), trouble_seconds=2.0, think_seconds=0.03, has_quick_elections=True
-    )
-
-
-def keeping(seed: int) -> Settings:
-    """Many calm clients, so that one of them renews at an old leader for a whole TTL."""
-    return replace(
-        quiet(seed),
-        troubles=(PARTITION,),
-        trouble_seconds=4.0,
-        chaos_seconds=20.0,
-        clients=36,
-        think_seconds=0.6,
-        lease_share=0.05,
-        has_lease_keepers=True,
-        has_quick_elections=True,
-        clock_skew=0.0,
-    )
 
 
 def stalling(seed: int) -> Settings:
@@ -320,12 +286,14 @@ right_find_wanted = PeriodicCompactor._find_wanted
 
 SERVER_BUGS: dict[str, Bug] = {
     "a leader renews leases without asking a quorum": Bug(
-        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), world=keeping
+        patch=Patch(LeadershipCheck, "is_confirmed", trust_raft), script=scripts.renewals_at_the_old_leader
     ),
     "a follower answers renewals itself": Bug(patch=Patch(ForwardingRenewer, "renew", answer_anywhere), world=leasing),
-    "a renewed lease keeps its old deadline": Bug(patch=Patch(Lessor, "renew", keep_deadline)),
+    "a renewed lease keeps its old deadline": Bug(
+        patch=Patch(Lessor, "renew", keep_deadline), script=scripts.one_late_renewal
+    ),
     "a new leader gives leases no more time": Bug(
-        patch=Patch(Lessor, "promote", promote_without_extension), world=taking_over, first=63
+        patch=Patch(Lessor, "promote", promote_without_extension), script=scripts.renewals_at_the_old_leader
     ),
     "a renewal does not wait for entries": Bug(
         patch=Patch(LeasePrimary, "_wait_ready", answer_before_apply), world=stalling
@@ -334,33 +302,39 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(Leases, "on_leader_change", expire_from_election), world=replaying
     ),
     "a snapshot is exported during the replay": Bug(
-        patch=Patch(SnapshotSender, "send", export_during_replay), world=replaying
+        patch=Patch(SnapshotSender, "send", export_during_replay),
+        script=scripts.follower_needs_a_snapshot_during_the_replay,
     ),
     "a snapshot has the index of the end of its export": Bug(
         patch=Patch(SnapshotSender, "_export", note_later_index), world=snapping
     ),
     "a snapshot has a newer v2 store": Bug(patch=Patch(SnapshotSender, "_export", save_later_v2_store), world=snapping),
     "a received database is used before the log has its snapshot": Bug(
-        patch=Patch(SnapshotInstaller, "_install", switch_before_log), world=snapping_and_dying
+        patch=Patch(SnapshotInstaller, "_install", switch_before_log),
+        script=scripts.power_cut_after_the_switch_to_a_received_database,
     ),
     "alarms are not read again after a snapshot": Bug(
-        patch=Patch(StateMachine, "restore", restore_without("alarms")), world=snapping
+        patch=Patch(StateMachine, "restore", restore_without("alarms")),
+        script=scripts.lease_and_alarm_arrive_by_snapshot,
     ),
     "leases have no keys after a snapshot": Bug(
-        patch=Patch(StateMachine, "restore", restore_without("lease keys")), world=snapping, first=28
+        patch=Patch(StateMachine, "restore", restore_without("lease keys")),
+        script=scripts.lease_and_alarm_arrive_by_snapshot,
     ),
-    "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), world=changing),
+    "new members get no messages": Bug(patch=Patch(Peers, "sync", connect_nobody_new), script=scripts.learner_joins),
     "a learner is promoted before it has the log": Bug(
         patch=Patch(Reconfiguration, "_check_learner_is_ready", promote_unready), world=promoting
     ),
     "members are added without the quorum checks": Bug(
-        patch=Patch(Reconfiguration, "_check_adding", check_nothing), world=changing
+        patch=Patch(Reconfiguration, "_check_adding", check_nothing), script=scripts.voters_are_added_that_never_start
     ),
     "a membership change is answered by another one": Bug(
-        patch=Patch(Reconfiguration, "on_applied", answer_any_change), world=changing
+        patch=Patch(Reconfiguration, "on_applied", answer_any_change), script=scripts.learner_joins
     ),
     "permissions are not forgotten after a change": Bug(
         patch=Patch(AuthStore, "_forget", remember_permissions), world=guarded
     ),
-    "automatic compaction keeps no history": Bug(patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything)),
+    "automatic compaction keeps no history": Bug(
+        patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything), script=scripts.steady_writes
+    ),
 }

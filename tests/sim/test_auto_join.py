@@ -1,18 +1,17 @@
-"""Bugs in the safety rules of --auto-join show in the seeds that have it. Its modules are not compiled."""
+"""Bugs in the safety rules of --auto-join show in scripted runs. Its modules are not compiled."""
 
 from __future__ import annotations
-
-from functools import cache
 
 import pytest
 
 from etcdkit.embed.auto_join import former_cluster
 from etcdkit.embed.auto_join.newcomer import Newcomer
 from etcdkit.embed.auto_join.survey import NoData
-from etcdkit.sim.run import run_seed
-from etcdkit.sim.settings import AUTO_JOIN_EVERY
+from tests.sim import auto_join_scripts as scripts
+from tests.sim.scripted import ScriptedRun
 
-SEEDS_MAX = 100
+# Some bugs need one variant of their script, which about a third of the seeds choose.
+SEEDS_MAX = 50
 collect_tickets = Newcomer._collect_tickets
 
 
@@ -31,7 +30,8 @@ def take_the_id_of_the_flags(self, tickets):
 
 
 def remove_any_learner(self, members):
-    return next((member for member in members if member.is_learner or member.name == self._name), None)
+    learners = [member for member in members if member.is_learner]
+    return next(iter(learners or [member for member in members if member.name == self._name]), None)
 
 
 async def need_no_call(self, old):
@@ -40,43 +40,56 @@ async def need_no_call(self, old):
 
 NO_URL_CHECKS = {"_check_own_urls": lambda self, survey: None, "_check_called": need_no_call}
 
-# The replaced methods or functions, the first seed to try, and the fault.
+# The replaced methods or functions, the script, and the fault.
 BUGS = {
-    "a majority without data founds": ({"_collect_tickets": ask_only_a_majority}, 2019, "founds a second cluster"),
-    "a wiped member takes its old id": ({"_find_founders": take_the_old_id}, 189, "under an id that had data"),
-    "a member that answers is removed": (NO_URL_CHECKS, 39, "removes a member"),
-    "the id of another is removed": ({"_find_old_self": remove_any_learner}, 69, "removes a member"),
+    "a majority without data founds": (
+        {"_collect_tickets": ask_only_a_majority},
+        scripts.two_disks_are_lost_while_the_third_member_is_down,
+        "founds a second cluster",
+    ),
+    "a wiped member takes its old id": (
+        {"_find_founders": take_the_old_id},
+        scripts.one_disk_is_lost,
+        "under an id that had data",
+    ),
+    "a member that answers is removed": (NO_URL_CHECKS, scripts.twin_of_a_running_member_boots, "removes a member"),
+    "the id of another is removed": (
+        {"_find_old_self": remove_any_learner},
+        scripts.disk_is_lost_while_another_machine_is_a_learner,
+        "removes a member",
+    ),
     # The shared history of that id objects as soon as a member starts with another past.
-    "a new founding has the old id": ({"_choose_cluster_id": take_the_id_of_the_flags}, 239, "starts again in term 1"),
-    "a second cluster goes on": ({"_has_other_members": lambda view, server: False}, 849, "two clusters"),
-    "names are not compared": ({"_check_names": lambda self, survey: None}, 1029, "joins a foreign cluster"),
-    "tokens are not compared": ({"_check_token": lambda self, survey: True}, 629, "joins a foreign cluster"),
+    "a new founding has the old id": (
+        {"_choose_cluster_id": take_the_id_of_the_flags},
+        scripts.machines_boot_without_their_volumes,
+        "starts again in term 1",
+    ),
+    "a second cluster goes on": (
+        {"_has_other_members": lambda view, server: False},
+        scripts.machines_boot_without_their_volumes,
+        "two clusters",
+    ),
+    "names are not compared": (
+        {"_check_names": lambda self, survey: None},
+        scripts.neighbours_list_a_wrong_url,
+        "joins a foreign cluster",
+    ),
+    "tokens are not compared": (
+        {"_check_token": lambda self, survey: True},
+        scripts.neighbours_list_a_wrong_url,
+        "joins a foreign cluster",
+    ),
 }
-
-
-@cache
-def find_fault_without_a_bug(seed):
-    return run_seed(seed).fault
 
 
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name, monkeypatch):
-    methods, first, text = BUGS[name]
+    methods, play, text = BUGS[name]
     for method, wrong in methods.items():
         monkeypatch.setattr(Newcomer if hasattr(Newcomer, method) else former_cluster, method, wrong)
 
-    seeds = range(first, first + SEEDS_MAX * AUTO_JOIN_EVERY, AUTO_JOIN_EVERY)
-    seed = next((seed for seed in seeds if text in run_seed(seed).fault), None)
+    seed = next((seed for seed in range(SEEDS_MAX) if text in ScriptedRun(play, seed).find_fault()), None)
 
     assert seed is not None
     monkeypatch.undo()
-    assert find_fault_without_a_bug(seed) == ""
-
-
-@pytest.mark.parametrize(
-    "seed",
-    [4449, 4949, 12769],
-    ids=["a name is published late", "only an empty learner keeps its disk", "all disks are lost after a vote"],
-)
-def test_a_right_run_is_not_reported_as_a_fault(seed):
-    assert run_seed(seed).fault == ""
+    assert ScriptedRun(play, seed).find_fault() == ""

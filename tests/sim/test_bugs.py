@@ -1,4 +1,4 @@
-"""The simulator finds what it is for: each bug that is planted shows within 500 seeds, most of them at once."""
+"""The simulator finds what it is for: each bug that is planted shows under its script, or under random faults."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from etcdkit.sim.settings import Settings
 from tests.reference import REPOSITORY
 from tests.sim.bugs import BUGS
 from tests.sim.planting import usual
+from tests.sim.scripted import ScriptedRun
 
 
 @pytest.mark.parametrize("name", BUGS)
@@ -34,3 +35,11 @@ def test_the_settings_made_for_bugs_show_no_fault_without_them(choose: Callable[
     for seed in range(4):
         outcome = run_seed(seed, settings=choose(seed))
         assert not outcome.fault, outcome.fault
+
+
+@pytest.mark.parametrize(
+    "play", dict.fromkeys(bug.script for bug in BUGS.values() if bug.script), ids=lambda play: play.__name__
+)
+def test_the_scripts_show_no_fault_without_their_bugs(play):
+    for seed in range(2):
+        assert ScriptedRun(play, seed).find_fault() == ""

@@ -6,15 +6,12 @@ import os
 import subprocess
 import sys
 from collections import Counter
-from dataclasses import replace
 
 import pytest
 
 from etcdkit.sim.__main__ import describe_failure
 from etcdkit.sim.run import run_seed
 from etcdkit.sim.runner import run_seeds
-from etcdkit.sim.settings import MEMBERS
-from tests.sim.server_bugs import changing
 
 SEEDS = 60
 DIGEST_SEEDS = (1, 2, 3, 5, 8)
@@ -55,21 +52,3 @@ def test_a_seed_is_the_same_run_in_every_process() -> None:
 
 def test_seeds_differ() -> None:
     assert run_seed(1).digest != run_seed(2).digest
-
-
-def test_two_changes_of_members_at_once_can_cost_the_quorum() -> None:
-    """As in etcd. Such a run is counted, and is no fault."""
-    hasty = {"troubles": (MEMBERS,), "trouble_seconds": 0.05, "delay_seconds": 0.03, "chaos_seconds": 3.0, "clients": 1}
-    outcomes = (run_seed(seed, settings=replace(changing(seed), **hasty)) for seed in range(300))
-
-    outcome = next(each for each in outcomes if each.fault or "stranded" in each.counts)
-
-    assert (outcome.fault, outcome.counts.get("stranded")) == ("", 1)
-
-
-def test_a_new_member_that_a_slow_leader_does_not_know_yet_is_no_stranger() -> None:
-    assert run_seed(8010).fault == ""
-
-
-def test_a_member_that_has_not_compacted_an_empty_store_yet_is_not_called_corrupt():
-    assert run_seed(135).fault == ""

@@ -282,7 +282,11 @@ class AutoJoinCluster(SimulatedCluster):
         Until then members may show different names: as in etcd 3.5, a snapshot has a founder's name only afterwards.
         """
         leader = self.leader()
-        if leader is None or not all(member.client_urls for member in leader.server.membership.get_members()):
+        if leader is None or not _knows_all_names(leader):
             return False
         wanted = {machine.address for machine in self.machines.values() if machine.number != TWIN}
         return set(leader.server.raft.conf_state.voters) == wanted == self.processes.keys() - self._wiped
+
+
+def _knows_all_names(process: SimulatedProcess) -> bool:
+    return all(member.client_urls for member in process.server.membership.get_members())

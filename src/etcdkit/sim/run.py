@@ -130,12 +130,12 @@ class Run:
         )
         self._add_clients(cluster)
         rng = random.Random(self._rng.random())
-        nemesis = AutoJoinNemesis(cluster, rng) if isinstance(cluster, AutoJoinCluster) else Nemesis(cluster, rng)
+        nemesis = self._make_nemesis(cluster, rng)
         nemesis.start()
         operator = VersionOperator(cluster, random.Random(rng.random())) if self.settings.founding_versions else None
         if operator is not None:
             operator.start()
-        self.schedule.run_until(self.settings.chaos_seconds)
+        self._run_chaos()
         nemesis.stop()
         if isinstance(cluster, AutoJoinCluster) and not self._wait_joined(cluster):
             self.trace.add(0, "disks lost")
@@ -155,6 +155,13 @@ class Run:
             if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
                 self.trace.add(0, self.settings.second_cluster)
                 (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
+
+    def _make_nemesis(self, cluster: SimulatedCluster, rng: random.Random) -> Nemesis:
+        return AutoJoinNemesis(cluster, rng) if isinstance(cluster, AutoJoinCluster) else Nemesis(cluster, rng)
+
+    def _run_chaos(self) -> None:
+        """Let the nemesis and the clients work. Tests of rare cases play a script here instead."""
+        self.schedule.run_until(self.settings.chaos_seconds)
 
     def _wait_joined(self, cluster: AutoJoinCluster) -> bool:
         """Wait until all machines are voters. Return False if they wait, as they must, for a quorum that is gone."""

@@ -1,0 +1,87 @@
+"""Rare runs that are right, and that a simpler check would report. Without its rule, each case must fail."""
+
+import pytest
+
+from etcdkit.raft.constants import MSG_APP, MSG_PROP
+from etcdkit.sim import auto_join
+from etcdkit.sim.agreement import SharedHistory
+from etcdkit.sim.auto_join import AutoJoinCluster
+from etcdkit.sim.cluster import SimulatedCluster
+from etcdkit.sim.requests import Compact, Delete
+from etcdkit.sim.run import Run
+from etcdkit.state.mvcc.hash_kv import KvHash
+from tests.sim import auto_join_scripts
+from tests.sim.planting import Bug, Patch
+from tests.sim.scripted import ScriptedRun, script
+
+
+@script()
+def slow_leader_does_not_know_a_new_member_yet(run):
+    leader, *_ = run.wait_idle()
+    leader.hang(3.0, with_store=False)
+    run.cluster.add_member(leader, is_learner=True)
+    run.wait(lambda: len(run.cluster.processes) == 4)
+    run._heal(run.cluster)  # Now, because the end of the script would end the hang.
+
+
+@script(corruption_checks=True)
+def follower_has_not_compacted_an_empty_store_yet(run):
+    leader, follower, _ = run.wait_idle()
+    run.ask(leader, Compact(run.ask(leader, run.new_put()).revision))  # Only later compactions have two hashes.
+    revision = run.ask(leader, Delete(b"k")).revision
+    run.wait_idle()
+    with run.holding(lambda message: message.type == MSG_APP and message.to == follower.member_id):
+        run.ask(leader, Compact(revision))
+        run.sleep(4.0)  # Both periodic checks run.
+
+
+@script(strict_reconfig_check=True)
+def concurrent_member_additions_cost_the_quorum(run):
+    """As upstream: each one is checked when it is requested, not when it is applied."""
+    follower, leader, _ = run.wait_idle()
+    run.elect(leader)  # A former leader is connected to all members.
+    run.sleep(6.0)  # Members must have been connected for 5 s.
+    with run.holding(lambda message: message.type == MSG_PROP) as held:
+        for _ in range(3):
+            run.cluster.add_member(follower, is_learner=False, is_absent=True)
+            run.sleep(0.1)
+    for message in held:
+        run.deliver(message)
+        run.sleep(0.2)
+
+
+# For each script: its rule removed, and the false alarm.
+CASES = {
+    slow_leader_does_not_know_a_new_member_yet: (
+        Patch(Run, "_is_led_by_newest", Run._is_led),
+        "did not apply everything",
+    ),
+    follower_has_not_compacted_an_empty_store_yet: (
+        Patch(KvHash, "agrees_with", lambda self, value: value == self.hash),
+        "in peace",  # The CORRUPT alarm refuses the requests.
+    ),
+    concurrent_member_additions_cost_the_quorum: (
+        Patch(SimulatedCluster, "has_lost_quorum_by_race", lambda self: False),
+        "in peace",
+    ),
+    auto_join_scripts.founder_publishes_its_name_late: (
+        Patch(auto_join, "_knows_all_names", lambda process: True),
+        "know different members",
+    ),
+    auto_join_scripts.only_an_empty_learner_keeps_its_disk: (
+        Patch(AutoJoinCluster, "_has_only_empty_learners", lambda self: False),
+        "not all machines are voters",
+    ),
+    auto_join_scripts.all_disks_are_lost_after_a_vote: (
+        Patch(SharedHistory, "forget_votes", lambda self: None),
+        "voted in term",
+    ),
+}
+
+
+@pytest.mark.parametrize("play", CASES, ids=lambda play: play.__name__)
+def test_a_right_run_is_reported_only_without_its_rule(play):
+    patch, false_alarm = CASES[play]
+
+    assert ScriptedRun(play, seed=0).find_fault() == ""
+    assert false_alarm in Bug(patch=patch, script=play).hunt()
