@@ -237,7 +237,7 @@ def restore_without(part: str) -> Callable[..., None]:
 
 def connect_nobody_new(self: Peers) -> None:
     """Members that were added later get no messages."""
-    if not self._known:
+    if len(self._known) < 2:  # the other first members
         right_sync(self)
 
 
