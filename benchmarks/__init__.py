@@ -7,6 +7,7 @@
     requests    h2load, or our own client if each request needs another key
     secured     over TLS, and with a user's token
     cluster     three members, load to the leader
+    failover    the longest put while the leader goes away; failover_chart, a command of its own, draws it
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
     clients     the load clients, each in its own process, and the empty server that measures their limit

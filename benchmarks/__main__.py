@@ -49,7 +49,7 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:
         check_can_write(options)
-        scenarios = catalogue.select(list(report.GROUPS) if options.write else names)
+        scenarios = catalogue.select(list(report.GROUPS) if options.write and not names else names)
         check_programs()
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)
@@ -70,10 +70,17 @@ def main(arguments: list[str]) -> int:
     show(run)
     has_failed = any(result.failure for result in run.results)
     if options.write and not has_failed:
-        for part in report.documents(run, about):
-            report.write_document(DOCUMENT, part)
-        CHART.write_text(pictures.draw(run))
+        write_page(run, about, is_failover=options.only == "failover")
     return EXIT_FAILED if has_failed else 0
+
+
+def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:
+    if is_failover:
+        report.write_document(DOCUMENT, report.failover_document(run))
+        return
+    for part in report.documents(run, about):
+        report.write_document(DOCUMENT, part)
+    CHART.write_text(pictures.draw(run))
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
@@ -103,8 +110,8 @@ def positive(text: str) -> int:
 
 def check_can_write(options: argparse.Namespace) -> None:
     """Raise ValueError if only a part is measured: the document must be one complete run."""
-    if options.write and (options.quick or options.our_flags or options.only):
-        raise ValueError("--write wants all rows of the page as they are: without --only, --quick and --our-flags")
+    if options.write and (options.quick or options.our_flags or options.only not in ("", "failover")):
+        raise ValueError("--write wants all rows of the page, or --only failover; without --quick and --our-flags")
 
 
 def check_programs() -> None:

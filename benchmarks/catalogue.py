@@ -10,6 +10,7 @@ from typing import Final
 from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.distance import Distance
+from benchmarks.failover import FAULTS, Failover
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
@@ -221,6 +222,9 @@ REAL: Final[tuple[Scenario, ...]] = (
     Starts(),
 )
 
+# `--only failover`: a round takes about two and a half minutes.
+FAILOVER: Final = tuple(Failover(fault=fault, size=size) for size in (3, 5) for fault in FAULTS)
+
 # `--only busy`: the rows with small values that the manual shows.
 BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "v2-put", "v2-get", "memory-keys")
 
@@ -239,6 +243,7 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
     MEMORY_AFTER_PUTS,
     MANY_KEYS,
     *REAL,
+    *FAILOVER,
 )
 
 

@@ -1,6 +1,6 @@
-"""A chart of the results, as SVG for the documentation: bars side by side.
+"""Charts of the results, as SVG for the documentation: bars side by side, and latency over time.
 
-The axis begins at zero. Colours follow the reader's theme, light or dark. It has no scripts, and no fonts of its own.
+Bars begin at zero. Colours follow the reader's theme, light or dark. There are no scripts and no embedded fonts.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from html import escape
+from math import log10
 from typing import Final
 
 WIDTH: Final = 760
@@ -15,6 +16,11 @@ LEFT: Final = 210  # for the names of the bars
 BAR: Final = 15
 GROUP: Final = 46
 NAMES: Final = ("etcdkit", "etcd")
+# The latency axis: one label for each power of ten, from the bottom.
+DECADES: Final = ("1 ms", "10 ms", "100 ms", "1 s", "10 s")
+DECADE_HEIGHT: Final = 40
+BOTTOM: Final = 225
+AXIS_WIDTH: Final = 56
 
 STYLE: Final = """<style>
 text { font: 13px system-ui, sans-serif; fill: #333 }
@@ -50,6 +56,57 @@ def bar_chart(title: str, unit: str, bars: Sequence[Bars], *, digits: int = 0) -
             parts.append(f'<rect class="{kind}" x="{LEFT}" y="{bar_y}" width="{width:.1f}" height="{BAR}"/>')
             parts.append(_text(LEFT + width + 6, bar_y + 12, f"{value:,.{digits}f}", kind="quiet"))
     return _svg(parts, 62 + len(bars) * GROUP)
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    at_seconds: float
+    latency_seconds: float
+    has_failed: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Timeline:
+    """One panel of a latency chart."""
+
+    name: str
+    ours: Sequence[Point]
+    theirs: Sequence[Point]
+
+
+def latency_chart(title: str, note: str, timelines: Sequence[Timeline], first_seconds: float) -> str:
+    """Return panels side by side. Points are not joined, so a time without any response stays empty."""
+    parts = _head(title, note)
+    width = WIDTH / len(timelines)
+    for at, timeline in enumerate(timelines):
+        parts += _panel(timeline, at * width + AXIS_WIDTH, width - AXIS_WIDTH - 14, first_seconds)
+    return _svg(parts, BOTTOM + 46)
+
+
+def _panel(timeline: Timeline, left: float, width: float, first_seconds: float) -> list[str]:
+    last_seconds = max(point.at_seconds for point in (*timeline.ours, *timeline.theirs))
+
+    def x_of(seconds: float) -> float:
+        return left + width * (seconds - first_seconds) / (last_seconds - first_seconds)
+
+    parts = [_text(left + width / 2, BOTTOM + 40, timeline.name, anchor="middle")]
+    for at, label in enumerate(DECADES):
+        line_y = BOTTOM - at * DECADE_HEIGHT
+        parts.append(f'<path d="M{left:.0f} {line_y}h{width:.0f}" stroke="#888" opacity=".3"/>')
+        parts.append(_text(left - 6, line_y + 4, label, kind="quiet", anchor="end"))
+    for second in range(int(last_seconds) + 1):
+        parts.append(_text(x_of(second), BOTTOM + 18, str(second), kind="quiet", anchor="middle"))
+    for kind, points in (("b", timeline.theirs), ("a", timeline.ours)):
+        longest = max(points, key=lambda point: point.latency_seconds, default=None)
+        for point in points:
+            x, y = x_of(point.at_seconds), BOTTOM - DECADE_HEIGHT * max(0, log10(1000 * point.latency_seconds))
+            parts.append(f'<circle class="{kind}" cx="{x:.0f}" cy="{y:.0f}" r="{4 if point is longest else 2}"/>')
+            if point is longest:
+                outcome = "puts failed" if any(each.has_failed for each in points) else "no errors"
+                shift, anchor = (9, "start") if x < left + width / 2 else (-9, "end")
+                label = f"{point.latency_seconds:.2f} s, {outcome}"
+                parts.append(_text(x + shift, y + 4, label, kind=kind, anchor=anchor))
+    return parts
 
 
 def _head(title: str, unit: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""Three members of one contender, each in its own process, and their leader.
+"""Three or five members of one contender, each in its own process, and their leader.
 
 with running_cluster(contender, folder) as cluster:
     cluster.address             the leader's address
@@ -24,7 +24,7 @@ from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, askin
 from etcdkit.pb import rpc_pb2
 from etcdkit.testing.ports import free_port
 
-NAMES: Final = ("a", "b", "c")
+NAMES: Final = ("a", "b", "c", "d", "e")
 # The pause between two checks of the members.
 ASK_PAUSE_SECONDS: Final = 0.05
 
@@ -80,16 +80,16 @@ class Cluster:
 
 @contextmanager
 def running_cluster(
-    contender: Contender, folder: Path, access: Access = OPEN, *, delay_seconds: float = 0.0
+    contender: Contender, folder: Path, access: Access = OPEN, *, size: int = 3, delay_seconds: float = 0.0
 ) -> Iterator[Cluster]:
-    """Start three members without data, and end them afterwards. What they send each other takes `delay_seconds`."""
-    peer_ports = own_ports = {name: free_port() for name in NAMES}
+    """Start the members without data, and end them afterwards. What they send each other takes `delay_seconds`."""
+    peer_ports = own_ports = {name: free_port() for name in NAMES[:size]}
     with ExitStack() as running:
         if delay_seconds:
-            peer_ports = {name: running.enter_context(relay(own_ports[name], delay_seconds)) for name in NAMES}
+            peer_ports = {name: running.enter_context(relay(own_ports[name], delay_seconds)) for name in own_ports}
         started = []
         begin = time.monotonic()
-        for name in NAMES:
+        for name in own_ports:
             port = free_port()
             home = folder / name
             home.mkdir()
@@ -103,8 +103,9 @@ def running_cluster(
         for process, port, log_path in started:
             wait_until_healthy(process, port, log_path, access)
             members.append(Member(process, port, time.monotonic() - begin, access))
-        yield Cluster(members)
-        for member in members:
+        cluster = Cluster(members)
+        yield cluster
+        for member in cluster.members:  # without those that the scenario has taken out
             member.check_alive()
         # The last members of a cluster would wait for seconds to hand the leadership over.
         for member in members:

@@ -35,6 +35,10 @@ def table(run: Run) -> list[list[str]]:
         cells[0] += [f"etcd {Contender.DEBIAN.value}", "ours/best"]
         for line, result in zip(cells[1:], run.results, strict=True):
             line += [_median_and_range(result, Contender.DEBIAN), _figure(result.ratio_to_best)]
+    if any(result.failed(Contender.OURS) is not None for result in run.results):
+        cells[0].append("failed ours / etcd")
+        for line, result in zip(cells[1:], run.results, strict=True):
+            line.append(_failed(result))
     return cells
 
 
@@ -90,6 +94,11 @@ def _cpu(value: float | None) -> str:
 def _anonymous(result: Result) -> str:
     ours, theirs = (result.median_anonymous_mib(one) for one in (Contender.OURS, Contender.ETCD))
     return NOTHING if ours is None or theirs is None else f"{ours:,.0f} / {theirs:,.0f}"
+
+
+def _failed(result: Result) -> str:
+    ours, theirs = (result.failed(one) for one in (Contender.OURS, Contender.ETCD))
+    return NOTHING if ours is None or theirs is None else f"{ours} / {theirs}"
 
 
 def plain(cells: list[list[str]]) -> str:
@@ -171,10 +180,25 @@ def documents(run: Run, about: list[str]) -> list[str]:
         "real": real,
         "busy": f"{busy}\n\n{cores_table(run)}",
     }
-    return [
-        f"<!-- begin of {name}: `make bench ARGS=--write` -->\n\n{text}\n\n<!-- end of {name} -->"
-        for name, text in parts.items()
+    return [_between_marks(name, "--write", text) for name, text in parts.items()]
+
+
+def failover_document(run: Run) -> str:
+    """Return the failover table of docs/benchmarks.md, which comes from a run of its own."""
+    lines = [
+        f"The longest put in ms: the median and the range of {run.rounds} rounds. Failed puts are summed over all.",
+        "",
+        "| fault | ours | etcd | ours/etcd | failed puts, ours / etcd |",
+        "| --- | ---: | ---: | ---: | ---: |",
     ]
+    for result in run.results:
+        ours, theirs = (_median_and_range(result, one) for one in (Contender.OURS, Contender.ETCD))
+        lines.append(f"| {result.row.title} | {ours} | {theirs} | {result.ratio:.3f} | {_failed(result)} |")
+    return _between_marks("failover", '"--write --only failover"', "\n".join(lines))
+
+
+def _between_marks(name: str, arguments: str, text: str) -> str:
+    return f"<!-- begin of {name}: `make bench ARGS={arguments}` -->\n\n{text}\n\n<!-- end of {name} -->"
 
 
 def write_document(path: Path, written: str) -> None:

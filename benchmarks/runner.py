@@ -10,7 +10,7 @@ import statistics
 from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
-from benchmarks.catalogue import REAL
+from benchmarks.catalogue import FAILOVER, REAL
 from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
@@ -42,6 +42,11 @@ class Result:
     def median_client_busy(self, contender: Contender) -> float | None:
         return _median([sample.client_busy for sample in self.samples[contender]])
 
+    def failed(self, contender: Contender) -> int | None:
+        """Return the failed requests of all rounds together: a median would hide rare ones."""
+        counts = [sample.failed for sample in self.samples[contender] if sample.failed is not None]
+        return sum(counts) if counts else None
+
     @property
     def ratio(self) -> float | None:
         """Our result divided by etcd's."""
@@ -59,7 +64,7 @@ class Result:
     @property
     def reached(self) -> bool | None:
         """Whether the target is reached; None: there is no target."""
-        if self.failure is not None:
+        if self.failure is not None or self.failed(Contender.OURS):
             return False
         figure = self.median(Contender.OURS) if self.row.target_is_ours else self.ratio
         if self.row.target is None or figure is None:
@@ -127,7 +132,7 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
-    if scenario in REAL:  # their targets are relative to a current etcd
+    if scenario in (*REAL, *FAILOVER):  # their targets are relative to a current etcd
         return [Contender.OURS, Contender.ETCD]
     return choose_contenders()
 

@@ -47,6 +47,8 @@ class Sample:
     # The client's use of its core; near 1.0 the client is the limit, not the server.
     client_busy: float | None = None
     anonymous_mib: float | None = None
+    # The number of failed requests, in scenarios that go on after one.
+    failed: int | None = None
 
 
 class Workbench:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks import cluster, messages
-from benchmarks.cluster import NAMES, Cluster, running_cluster
+from benchmarks.cluster import Cluster, running_cluster
 from benchmarks.member import Contender
 from benchmarks.process import BenchError
 from benchmarks.scenario import CHECK_SECONDS_MAX, asking, revision_of
@@ -23,7 +23,7 @@ def test_three_members_store_what_their_leader_is_given(contender: Contender, tm
         put(running)
         running.check_agreement()
 
-        assert len({member.pid for member in running.members}) == len(NAMES) == 3
+        assert len({member.pid for member in running.members}) == 3
         assert running.address == running.leader.address
         assert [revision_of(member) for member in running.members] == [2, 2, 2]
         assert running.cpu_seconds() > max(member.cpu_seconds() for member in running.members)
