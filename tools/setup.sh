@@ -31,7 +31,7 @@ fi
 # Only some tests need these.
 optional=
 if [ "$want" = dev ]; then
-  for pair in h2load:nghttp2-client curl:curl openssl:openssl ip:iproute2 unshare:util-linux; do
+  for pair in h2load:nghttp2-client curl:curl openssl:openssl ip:iproute2 unshare:util-linux lsof:lsof ps:procps; do
     command -v "${pair%:*}" >/dev/null || optional="$optional ${pair#*:}"
   done
 fi
