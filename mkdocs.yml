@@ -70,6 +70,7 @@ nav:
       - Examples: repository/examples/README.md
   - Operate:
       - cluster.md
+      - failover.md
       - discovery.md
       - systemd.md
       - kubernetes.md

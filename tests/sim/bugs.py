@@ -31,6 +31,7 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal.encoder import Encoder
 from etcdkit.storage.wal.segment import Segment
 from tests.sim import scripts
+from tests.sim.failover_bugs import FAILOVER_BUGS
 from tests.sim.planting import (
     Bug,
     Patch,
@@ -285,4 +286,6 @@ BUGS: dict[str, Bug] = {
         patch=Patch(Keyspace, "__init__", ignore_open_write), script=scripts.reads_during_a_large_delete
     ),
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
-} | SERVER_BUGS
+    **SERVER_BUGS,
+    **FAILOVER_BUGS,
+}

@@ -1,0 +1,132 @@
+"""Failover with real processes: under upstream leaders, and with TLS and a password."""
+
+import http.client
+import socket
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+import pytest
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.pb.raft_values import Entry, Message
+from etcdkit.pb.rpc_pb2 import PutRequest
+from etcdkit.raft.constants import MSG_PROP
+from etcdkit.state.request.proposal import PUT, InternalEncoder
+from tests.clients.machine import go_etcd
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference_cluster import start_reference_cluster
+
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def status(cluster, member):
+    with cluster.client(member) as client:
+        return client.maintenance.status()
+
+
+def make_leader(cluster, member):
+    def leads():
+        found = status(cluster, member)
+        if found.leader and found.leader != found.header.member_id:
+            cluster.ctl("move-leader", f"{found.header.member_id:x}")
+        return found.leader == found.header.member_id and found
+
+    return wait_until(leads, "the leader transfer")
+
+
+def post_proposal(member, header, sender, term, key):
+    """Return the connection. Upstream answers only once it knows a leader."""
+    data = InternalEncoder().encode(PUT, 1 << 40, PutRequest(key=key).SerializeToString())
+    message = Message(MSG_PROP, to=header.member_id, from_=sender, term=term, entries=[Entry(data=data)])
+    connection = http.client.HTTPConnection(member.peer_url.removeprefix("http://"), timeout=PATIENCE_SECONDS)
+    headers = {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Server-Version": "3.7.0"}
+    connection.request("POST", "/raft", message.encode(), headers)
+    return closing(connection)
+
+
+def metric(member, name):
+    with DIRECT.open(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS) as response:
+        return next(float(line.split()[1]) for line in response if line.startswith(name.encode() + b" "))
+
+
+@pytest.mark.parametrize("version", ["3.5.36", "3.6.17", "3.7.4"])
+def test_upstream_takes_a_bound_proposal_only_while_it_leads_that_term(tmp_path, version):
+    binaries = [go_etcd(version) / "etcd", ours_binary("etcd"), ours_binary("etcd")]
+    own_flags = [[], *[[f"--behave-as={version[:3]}"]] * 2]
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
+        upstream, first, second = cluster.members
+        sender = status(cluster, first).header.member_id
+        for event in ("step-down", "restart"):
+            led = make_leader(cluster, upstream)
+            with first.running.paused(), second.running.paused():
+                if event == "restart":
+                    upstream.kill()
+                    upstream.start(wait=False)
+                    wait_until(lambda: upstream.count("serving peer traffic") == 2, "the peer port")
+                else:
+                    wait_until(lambda: not metric(upstream, "etcd_server_has_leader"), event)
+                posted = post_proposal(upstream, led.header, sender, led.raftTerm, event.encode())
+            with posted as connection:
+                assert connection.getresponse().status == 204
+            cluster.wait_until_healthy()
+        make_leader(cluster, first)
+        with post_proposal(upstream, led.header, sender, led.raftTerm, b"later term") as connection:
+            assert connection.getresponse().status == 204
+        make_leader(cluster, upstream)
+
+        with cluster.client(second) as client:
+            client.kv.put(b"forwarded", b"")
+            with upstream.running.paused():
+                client.kv.put(b"retried", b"")
+            cluster.wait_until_healthy()
+            found = client.kv.get(b"\0", range_end=b"\0").kvs
+        assert [(kv.key, kv.version) for kv in found] == [(b"forwarded", 1), (b"retried", 1)]
+        upstream.check_alive()
+
+
+def test_only_requests_whose_clients_wait_are_retried(tmp_path):
+    with start_reference_cluster(tmp_path, 3, binaries=[ours_binary("etcd")] * 3, steady=True) as cluster:
+        leader = cluster.leader()
+        follower, other = [member for member in cluster.members if member is not leader]
+        cluster.ctl("put", "first", "", at=follower)
+
+        def put_v2(key, **headers):
+            connection = http.client.HTTPConnection(follower.endpoint, timeout=PATIENCE_SECONDS)
+            connection.request("PUT", f"/v2/keys/{key}?value=1", headers=headers)
+            return closing(connection)
+
+        def wait_pending(count):
+            wait_until(lambda: metric(follower, "etcd_server_proposals_pending") == count, "the proposals")
+
+        with put_v2("first") as connection:
+            assert connection.getresponse().status == 201
+        with ExitStack() as stack:
+            with leader.running.paused(), other.running.paused():
+                waiting = stack.enter_context(put_v2("waits"))
+                # With an Origin, a request takes the other of the two HTTP paths.
+                with put_v2("gone") as plain, put_v2("gone-too", Origin="http://localhost") as full:
+                    wait_pending(3)
+                    plain.sock.shutdown(socket.SHUT_WR)
+                    full.sock.shutdown(socket.SHUT_WR)
+                    assert plain.sock.recv(1) == full.sock.recv(1) == b""
+                with cluster.client(follower, timeout=0.3) as impatient, pytest.raises(EtcdError):
+                    impatient.kv.put(b"gone", b"")
+                leader.kill()
+            assert waiting.getresponse().status == 201
+        assert metric(follower, "etcdkit_proposals_retried_total") == 1
+        assert follower.count("the leader is gone") or other.count("the leader is gone")
+
+
+def test_logins_locks_and_leases_outlive_a_leader_that_hangs(tmp_path):
+    binaries = [ours_binary("etcd")] * 3
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, tls=True, password="secret") as cluster:
+        leader = cluster.leader()
+        follower = next(member for member in cluster.members if member is not leader)
+        with cluster.client(follower) as client, ThreadPoolExecutor() as pool:
+            lease = client.lease.grant(600).ID
+            with leader.running.paused():
+                lock = pool.submit(cluster.ctl, "lock", "name", "echo", "held", at=follower)
+                assert client.lease.time_to_live(lease).grantedTTL == 600
+                assert lock.result().strip() == "held"
