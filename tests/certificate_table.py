@@ -16,6 +16,7 @@ IDS = "subjectKeyIdentifier=hash; authorityKeyIdentifier=keyid"
 CA_ID = "subjectKeyIdentifier=hash"
 USUAL_CA = f"{IS_CA}; keyUsage=critical,digitalSignature,keyCertSign; {CA_ID}"
 EXCLUDES = "nameConstraints=critical,excluded;DNS:"
+NOT_FOR_A = f"{IS_CA}; {EXCLUDES}a.test,excluded;URI:a.test,excluded;email:a.test"
 KUBERNETES = f"basicConstraints=CA:FALSE; keyUsage=keyEncipherment,dataEncipherment; {BOTH}; {NAME}"
 KEYS = {
     "ec": "-algorithm EC -pkeyopt ec_paramgen_curve:P-256",
@@ -39,6 +40,7 @@ class Recipe:
     host: str = HOST  # The name that is dialled.
     # An intermediate CA with the serial number 0x1000, "sent" with the certificate or "trusted" in the CA file.
     middle: str = ""
+    middle_subject: str = "middle"
     revokes_0x1000: bool = False
     # Whether the CA file has another CA of the same name "before" or "after" it, or "only" that; or the CA "renewed".
     other_ca: str = ""
@@ -105,6 +107,19 @@ RECIPES = {
     "wildcard beside an excluded name": Recipe(
         leaf="subjectAltName=DNS:*.etcd.test", ca=f"{IS_CA}; {EXCLUDES}a.other.test", host="a.etcd.test"
     ),
+    "excluded name with a final dot": Recipe(leaf=f"{NAME},DNS:a.test.", ca=NOT_FOR_A, **NEVER),
+    "URI below an excluded name": Recipe(leaf=f"{NAME},URI:spiffe://x.A.test:1/x", ca=NOT_FOR_A, **NEVER),
+    "email below an excluded name": Recipe(leaf=f"{NAME},email:x@x.a.test", ca=NOT_FOR_A, **NEVER),
+    "names beside excluded ones": Recipe(
+        leaf=f"{NAME},URI:spiffe://ba.test/x.a.test,email:a.test@ba.test", ca=NOT_FOR_A
+    ),
+    "path too long by a CA of the same name": Recipe(
+        leaf=f"{NAME}; {IDS}", ca=f"{IS_CA},pathlen:0; {CA_ID}", middle="sent", middle_subject="ca", **NEVER
+    ),
+    "path of the full length": Recipe(ca=f"{IS_CA},pathlen:1", middle="sent"),
+    # The library `cryptography` cannot parse these two.
+    "path length in a leaf": Recipe(leaf=f"{NAME}; basicConstraints=CA:FALSE,pathlen:0"),
+    "default written out": Recipe(leaf=f"{NAME}; basicConstraints=DER:3003010100"),
     "sha-224": Recipe(signing="-sha224", is_only_ours=True),
     "sha-3": Recipe(ca_key="rsa", signing="-sha3-256", is_only_ours=True),
     "ed448": Recipe(ca_key="ed448", is_only_ours=True),
@@ -145,8 +160,9 @@ def issue(folder, name, extensions, *, subject, issuer="", key="ec", options="")
 def write_files(folder: Path, recipe: Recipe) -> None:
     """Write node.pem, node.key, trusted.pem and crl.der."""
     trusted = issue(folder, "ca", recipe.ca, subject="ca", key=recipe.ca_key)
+    middle_extensions = USUAL_CA + ("; authorityKeyIdentifier=keyid" if CA_ID in recipe.ca else "")
     middle = recipe.middle and issue(
-        folder, "middle", USUAL_CA, subject="middle", issuer="ca", options="-set_serial 0x1000"
+        folder, "middle", middle_extensions, subject=recipe.middle_subject, issuer="ca", options="-set_serial 0x1000"
     )
     issuer = "middle" if middle else "ca"
     node = issue(

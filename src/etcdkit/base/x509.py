@@ -1,27 +1,40 @@
 """Reads the few fields of X.509 certificates that we need (RFC 5280, section 4.1). It verifies nothing.
 
 `ssl` gives few of them, and only of an accepted certificate; etcdctl works without the library `cryptography`.
+The fields decide about access, so what OpenSSL could read differently (BER, a repeated extension) is refused.
 """
 
 from __future__ import annotations
 
 import base64
 from collections import Counter
-from datetime import datetime
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from etcdkit.base import asn1
 from etcdkit.base.pem import read_blocks
 
 # Object identifiers, as they are encoded: extended key usages (1.3.6.1.5.5.7.3.x), and extensions (2.5.29.x).
 SERVER_AUTH: Final = b"\x2b\x06\x01\x05\x05\x07\x03\x01"
 CLIENT_AUTH: Final = b"\x2b\x06\x01\x05\x05\x07\x03\x02"
-_SUBJECT_KEY_ID, _KEY_USAGE, _NAMES, _NAME_CONSTRAINTS, _AUTHORITY_KEY_ID, _EXTENDED_KEY_USAGE = (
-    bytes((0x55, 0x1D, number)) for number in (14, 15, 17, 30, 35, 37)
-)
+_SUBJECT_KEY_ID: Final = b"\x55\x1d\x0e"
+_KEY_USAGE: Final = b"\x55\x1d\x0f"
+_NAMES: Final = b"\x55\x1d\x11"
+_BASIC_CONSTRAINTS: Final = b"\x55\x1d\x13"
+_NAME_CONSTRAINTS: Final = b"\x55\x1d\x1e"
+_AUTHORITY_KEY_ID: Final = b"\x55\x1d\x23"
+_EXTENDED_KEY_USAGE: Final = b"\x55\x1d\x25"
 _ANY_USAGE: Final = _EXTENDED_KEY_USAGE + b"\x00"
-_EXCLUDED_TAG, _DNS_TAG = 0xA1, 0x82
-_VERSION_TAG, _EXTENSIONS_TAG, _UTC_TIME_TAG, _KEY_ID_TAG, _LONG_LENGTH = 0xA0, 0xA3, 0x17, 0x80, 0x80
+_COMMON_NAME: Final = b"\x55\x04\x03"  # 2.5.4.3
+
+# The tags of the kinds of names that we read.
+EMAIL, DNS, URI, ADDRESS = 0x81, 0x82, 0x86, 0x87
+_VERSION_TAG, _EXTENSIONS_TAG, _EXCLUDED_TAG, _KEY_ID_TAG = 0xA0, 0xA3, 0xA1, 0x80
+
+
+class GeneralName(NamedTuple):
+    kind: int
+    value: bytes
 
 
 class X509Fields(NamedTuple):
@@ -35,8 +48,10 @@ class X509Fields(NamedTuple):
     issuer_key_id: bytes
     usages: frozenset[bytes]  # The extended key usages.
     lacks_digital_signature: bool  # Its key usage does not include that.
-    dns_names: frozenset[bytes]  # In lower case.
-    excluded_names: frozenset[bytes]  # The DNS names that its name constraints exclude, in lower case.
+    common_name: str  # The last one of the subject.
+    names: tuple[GeneralName, ...]  # The subject's alternative names.
+    excluded_names: tuple[GeneralName, ...]  # By its name constraints.
+    path_length: int | None  # How many intermediate CAs may be below it.
 
     def allows(self, usage: bytes) -> bool:
         return not self.usages or usage in self.usages or _ANY_USAGE in self.usages
@@ -65,53 +80,77 @@ def find_namesakes(pem: bytes) -> list[bytes]:
 
 
 def read_der(der: bytes) -> X509Fields | None:
-    """Return None if this is no certificate."""
+    """Return None if this is no certificate that we can read."""
     try:
-        fields = _split(_split(_inner(der))[0][1])
-        has_version = fields[0][0] == _VERSION_TAG
-        serial, algorithm, issuer, validity, subject, key = (content for _, content in fields[has_version:][:6])
-        tag, end = _split(validity)[1]
-        if tag == _UTC_TIME_TAG:
-            end = (b"19" if end >= b"50" else b"20") + end
-        parts = [_split(each) for _, each in _split(_inner(dict(fields).get(_EXTENSIONS_TAG)))]
-        extensions = {each[0][1]: each[-1][1] for each in parts}
-        excluded = _split(dict(_split(_inner(extensions.get(_NAME_CONSTRAINTS)))).get(_EXCLUDED_TAG, b""))
-        return X509Fields(
-            der=der,
-            serial=int.from_bytes(serial, signed=True),
-            issuer=issuer,
-            subject=subject,
-            expiry=int(datetime.fromisoformat((end[:8] + b"T" + end[8:]).decode()).timestamp()),
-            public_key=key,
-            key_id=_inner(extensions.get(_SUBJECT_KEY_ID)),
-            issuer_key_id=dict(_split(_inner(extensions.get(_AUTHORITY_KEY_ID)))).get(_KEY_ID_TAG, b""),
-            usages=frozenset(name for _, name in _split(_inner(extensions.get(_EXTENDED_KEY_USAGE)))),
-            lacks_digital_signature=_KEY_USAGE in extensions and _inner(extensions[_KEY_USAGE])[1:] < b"\x80",
-            dns_names=_dns_names(_inner(extensions.get(_NAMES))),
-            excluded_names=_dns_names(b"".join(subtree for _, subtree in excluded)),
-        )
-    except (IndexError, ValueError):
+        return _read_fields(der)
+    except ValueError:
         return None
 
 
-def _dns_names(der: bytes) -> frozenset[bytes]:
-    return frozenset(name.lower() for tag, name in _split(der) if tag == _DNS_TAG)
+def _read_fields(der: bytes) -> X509Fields:
+    signed, _algorithm, _signature = asn1.read_sequence(der)
+    fields = asn1.split(signed.expect(asn1.SEQUENCE))
+    if fields and fields[0].tag == _VERSION_TAG:
+        del fields[0]
+    serial, _algorithm, issuer, validity, subject, key, *optional = fields
+    _start, end = asn1.split(validity.expect(asn1.SEQUENCE))
+    extensions = _read_extensions(dict(optional).get(_EXTENSIONS_TAG))
+
+    def items_of(extension: bytes) -> list[asn1.Value]:
+        return asn1.read_sequence(extensions[extension]) if extension in extensions else []
+
+    key_id = extensions.get(_SUBJECT_KEY_ID)
+    path_length = dict(items_of(_BASIC_CONSTRAINTS)).get(asn1.INTEGER)
+    excluded = asn1.split(dict(items_of(_NAME_CONSTRAINTS)).get(_EXCLUDED_TAG, b""))
+    return X509Fields(
+        der=der,
+        serial=int.from_bytes(serial.expect(asn1.INTEGER), signed=True),
+        issuer=issuer.expect(asn1.SEQUENCE),
+        subject=subject.expect(asn1.SEQUENCE),
+        expiry=end.as_unix_seconds(),
+        public_key=key.expect(asn1.SEQUENCE),
+        key_id=b"" if key_id is None else asn1.first(key_id).expect(asn1.OCTET_STRING),
+        issuer_key_id=dict(items_of(_AUTHORITY_KEY_ID)).get(_KEY_ID_TAG, b""),
+        usages=frozenset(each.expect(asn1.OBJECT_ID) for each in items_of(_EXTENDED_KEY_USAGE)),
+        lacks_digital_signature=_lacks_digital_signature(extensions.get(_KEY_USAGE)),
+        common_name=_read_common_name(subject.content),
+        names=_read_names(items_of(_NAMES)),
+        excluded_names=_read_names([asn1.first(each.expect(asn1.SEQUENCE)) for each in excluded]),
+        path_length=None if path_length is None else int.from_bytes(path_length, signed=True),
+    )
 
 
-def _inner(der: bytes | None) -> bytes:
-    """Return the content of the first value; nothing if there is none."""
-    return _split(der)[0][1] if der else b""
+def _read_extensions(der: bytes | None) -> dict[bytes, bytes]:
+    extensions: dict[bytes, bytes] = {}
+    for each in [] if der is None else asn1.read_sequence(der):
+        name, *_is_critical, value = asn1.split(each.expect(asn1.SEQUENCE))
+        if name.expect(asn1.OBJECT_ID) in extensions:
+            raise ValueError("repeated extension")
+        extensions[name.content] = value.expect(asn1.OCTET_STRING)
+    return extensions
 
 
-def _split(der: bytes) -> list[tuple[int, bytes]]:
-    """Return tag and content of each value. Raise IndexError."""
-    values = []
-    at = 0
-    while at < len(der):
-        tag, length, start = der[at], der[at + 1], at + 2
-        if length & _LONG_LENGTH:
-            start += length - _LONG_LENGTH
-            length = int.from_bytes(der[at + 2 : start])
-        at = start + length
-        values.append((tag, der[start:at]))
-    return values
+def _lacks_digital_signature(key_usage: bytes | None) -> bool:
+    if key_usage is None:
+        return False
+    _unused_bits, *flags = asn1.first(key_usage).expect(asn1.BIT_STRING)
+    return not (flags and flags[0] & 0x80)
+
+
+def _read_common_name(subject: bytes) -> str:
+    found = ""
+    for group in asn1.split(subject):
+        for attribute in asn1.split(group.expect(asn1.SET)):
+            name, value = asn1.split(attribute.expect(asn1.SEQUENCE))
+            if name.expect(asn1.OBJECT_ID) == _COMMON_NAME:
+                found = value.as_text()
+    return found
+
+
+def _read_names(values: list[asn1.Value]) -> tuple[GeneralName, ...]:
+    names = []
+    for value in values:
+        kind = value.tag & ~asn1.CONSTRUCTED  # a name in pieces must be refused, not skipped
+        if kind in (EMAIL, DNS, URI, ADDRESS):
+            names.append(GeneralName(kind, value.expect(kind)))
+    return tuple(names)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from etcdkit.base.x509 import X509Fields, read_certificates
+from etcdkit.base.x509 import ADDRESS, EMAIL, URI, GeneralName, X509Fields, read_certificates
 
 WRONG_PURPOSE: Final = 26  # OpenSSL's code for a key usage that does not fit.
+_URI_HOST: Final = re.compile(rb"[^:/?#]+://(?:[^/?#]*@)?([\w.-]+)(?::\d*)?(?:[/?#]|\Z)")
 
 
 def read_chains(tls: Any) -> list[list[X509Fields]]:
@@ -42,6 +44,28 @@ def check_chain(chain: Sequence[X509Fields], usage: bytes) -> None:
         raise verify_error("malformed certificate")
     if not all(each.allows(usage) for each in chain):
         raise verify_error("certificate specifies an incompatible key usage", WRONG_PURPOSE)
-    # OpenSSL does not see that `*.etcd` covers an excluded `a.etcd`.
-    if any(b"*." + name.partition(b".")[2] in chain[0].dns_names for ca in chain[1:] for name in ca.excluded_names):
-        raise verify_error("a root or intermediate certificate is not authorized to sign for this name")
+    for intermediates, ca in enumerate(chain[1:]):
+        # OpenSSL does not count an intermediate CA that has the name of its issuer.
+        if ca.path_length is not None and intermediates > ca.path_length:
+            raise verify_error("too many intermediates for path length constraint")
+        names = [name for below in chain[: intermediates + 1] for name in below.names]
+        if any(_is_excluded(name, excluded) for excluded in ca.excluded_names for name in names):
+            raise verify_error("a root or intermediate certificate is not authorized to sign for this name")
+
+
+def _is_excluded(name: GeneralName, excluded: GeneralName) -> bool:
+    """OpenSSL misses wildcards, final dots, and subdomains in URIs and emails. It checks the rest itself."""
+    if name.kind != excluded.kind or name.kind == ADDRESS:
+        return False
+    host, domain = name.value.lower(), excluded.value.lower()
+    if name.kind == EMAIL:
+        host = host.rpartition(b"@")[2]
+    elif name.kind == URI:
+        found = _URI_HOST.match(host)
+        if found is None:
+            return True
+        host = found[1]
+    host = host.rstrip(b".")
+    if host == b"*." + domain.partition(b".")[2]:
+        return True
+    return not domain or host == domain or host.endswith(b"." + domain.removeprefix(b"."))

@@ -10,24 +10,26 @@ sessions.
 
 from __future__ import annotations
 
+import ipaddress
 import ssl
-import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, cast
 
-from cryptography import x509
+from cryptography.hazmat.bindings.openssl.binding import Binding
 from OpenSSL import SSL, crypto
 
 from etcdkit.base.pem import PemFile
-from etcdkit.base.x509 import CLIENT_AUTH, X509Fields, find_namesakes, read_certificates
+from etcdkit.base.x509 import ADDRESS, CLIENT_AUTH, DNS, X509Fields, find_namesakes, read_certificates
 from etcdkit.transport.dial.chains import WRONG_PURPOSE, check_chain, read_chain, verify_error
 from etcdkit.transport.dial.context import WRONG_ISSUER
 from etcdkit.transport.tls.files import KeyPair
 
 _BYTES_AT_ONCE: Final = 64 * 1024
-_KINDS: Final[dict[type, str]] = {x509.DNSName: "DNS", x509.IPAddress: "IP Address"}
+# OpenSSL has one error queue for each thread. pyOpenSSL leaves a failed signature check in it, and the next read of
+# any connection would take that error for its own.
+_clear_errors: Final = Binding.lib.ERR_clear_error
 # By OpenSSL's codes.
 _WRONG_SIGNATURE, _SELF_SIGNED = 7, 18
 _TEXTS: Final = dict.fromkeys(WRONG_ISSUER, "unable to get local issuer certificate") | {
@@ -80,6 +82,8 @@ class LenientContext:
                 return [each.serial for each in _read([own, *others])]
             except crypto.X509StoreContextError as error:
                 errors.append(verify_error(str(error)))
+            finally:
+                _clear_errors()
         raise errors[0]
 
 
@@ -92,6 +96,7 @@ def _may_go_on(has_namesakes: bool, _: SSL.Connection, one: crypto.X509, code: i
     if code == WRONG_PURPOSE:
         is_valid = _read([one])[0].allows(CLIENT_AUTH)
     if is_valid or (has_namesakes and code in (_WRONG_SIGNATURE, _SELF_SIGNED)):
+        _clear_errors()
         return True
     raise verify_error(_TEXTS.get(code, f"verify error {code} of OpenSSL"))
 
@@ -119,17 +124,20 @@ class _LenientSide:
     def getpeercert(self) -> dict[str, Any]:
         if (found := self.inner.get_peer_certificate()) is None:
             return {}
-        try:
-            with warnings.catch_warnings(action="ignore"):  # of a negative serial number
-                one = found.to_cryptography()
-            subject = [("commonName", each.value) for each in one.subject if each.oid == x509.NameOID.COMMON_NAME]
-            lists = [each.value for each in one.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
-        except Exception as error:  # the library has several classes without a common base
-            raise verify_error(f"malformed certificate: {error}") from None
-        names = [(_KINDS.get(type(name)), str(name.value)) for each in lists for name in each]
-        return {"subject": [subject], "subjectAltName": names}
+        # Not by `cryptography`, which cannot parse some certificates that `ssl` and upstream accept.
+        fields = _read([found])[0]
+        names = []
+        for kind, value in fields.names:
+            if kind == DNS:
+                names.append(("DNS", value.decode(errors="replace")))
+            elif kind == ADDRESS:
+                # As in `ssl`. If it were left out, the address of a peer might not be checked at all.
+                text = str(ipaddress.ip_address(value)) if len(value) in (4, 16) else "<invalid>"
+                names.append(("IP Address", text))
+        return {"subject": [[("commonName", fields.common_name)]], "subjectAltName": names}
 
     def _call(self, method: Callable[..., object], *arguments: object) -> object:
+        _clear_errors()
         if self._incoming.pending:
             self.inner.bio_write(self._incoming.read())
         try:

@@ -90,6 +90,27 @@ def test_a_chain_with_two_versions_of_a_ca_gets_a_cure_that_works(first_issuer, 
     assert own_fault(tmp_path) is None
 
 
+def test_a_refused_stranger_does_not_end_another_connection(tmp_path):
+    """A failed check of an RSA signature stays in the error queue of OpenSSL 3, which `make test-lowest` has."""
+    prepare(tmp_path, Recipe(ca_key="rsa"))
+    trust(tmp_path, issue(tmp_path, "new", IS_CA, subject="ca", key="rsa"))
+    issue(tmp_path, "foreign", IS_CA, subject="ca", key="rsa")
+    issue(tmp_path, "stranger", NAME, subject="stranger", issuer="foreign")
+
+    async def scenario():
+        async with secure(settings_in(tmp_path, "plain")) as made:
+            bystander = await made.client.connect("127.0.0.1", made.port, Asking, name="localhost")
+            for _ in range(3):
+                await asyncio.wait_for(bystander.has_more.wait(), PATIENCE_SECONDS)
+                assert await try_twice(tmp_path, "localhost", server="plain", client="stranger") == [False, False]
+                assert not bystander.transport.is_closing()
+                bystander.has_more.clear()
+                bystander.transport.write(b"x")
+            bystander.transport.abort()
+
+    uvloop.run(scenario())
+
+
 def test_a_client_port_may_have_a_certificate_of_another_ca(tmp_path):
     prepare(tmp_path, Recipe(other_ca="only"))
 
