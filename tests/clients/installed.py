@@ -26,7 +26,7 @@ def read_unit() -> configparser.SectionProxy:
     """Return what stands below [Service] in contrib's unit."""
     unit = configparser.ConfigParser(interpolation=None, strict=False)
     unit.optionxform = str  # type: ignore[assignment,method-assign]
-    unit.read_string(UNIT.read_text())
+    unit.read_string(UNIT.read_text().replace("\\\n", " "))
     return unit["Service"]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
 from pathlib import Path
@@ -46,3 +47,29 @@ def test_what_the_unit_starts_tells_when_it_serves(tmp_path: Path) -> None:
         ctl = [str(reference_binary("etcdctl")), f"--endpoints={endpoint}", "put", "key", "value"]
         assert subprocess.run(ctl, capture_output=True, env=clean_environment(), check=True).stdout == b"OK\n"
     assert (tmp_path / "state/default.etcd/member").is_dir()
+
+
+@pytest.mark.parametrize(
+    ("members", "config_file", "found"),
+    [
+        ([], "", ""),
+        (["etcd/before-restore"], "", ""),
+        (["etcd/default.etcd", "etcd/default", "private/etcd/default.etcd"], "", ""),
+        (["etcd"], "etcd.yml", ""),
+        (["etcd"], "", "etcd/member"),
+        (["etcd/default"], "", "etcd/default/member"),
+        (["private/etcd/default.etcd"], "", "private/etcd"),
+        (["private/etcd/mine"], "etcd.yml", "private/etcd"),
+        (["private/etcdpy"], "", "private/etcdpy"),
+    ],
+)
+def test_the_unit_does_not_start_empty_beside_older_data(tmp_path, members, config_file, found):
+    for folder in members:
+        (tmp_path / folder / "member/wal").mkdir(parents=True)
+    check = read_unit()["ExecStartPre"].removeprefix("+").replace("$$", "$").replace("/var/lib", str(tmp_path))
+    environment = clean_environment({"ETCD_DATA_DIR": f"{tmp_path}/etcd/default.etcd", "ETCD_CONFIG_FILE": config_file})
+
+    done = subprocess.run(shlex.split(check), env=environment, capture_output=True, text=True, check=False)
+
+    assert done.returncode == (1 if found else 0)
+    assert not found or f"found {tmp_path}/{found}. " in done.stdout
