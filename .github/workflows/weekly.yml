@@ -16,7 +16,8 @@ jobs:
       fail-fast: false
       matrix:
         # Not `attacks` and `bench`: they measure times, and need a machine of their own.
-        target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare]
+        target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
+                 deploy-test]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:  # as in ci.yml
@@ -26,6 +27,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - if: matrix.target == 'deploy-test'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Fail without namespaces, instead of skipping their tests
         run: unshare --user --map-root-user --net --mount true
       # FIRST gives the simulator new seeds each week.

@@ -24,13 +24,14 @@ ELSEWHERE: Final = {
     "python docs/python.md": "compat/test_python_client.py",
     "python docs/testing.md": "e2e/test_testing.py",
     "sh docs/discovery.md": "compat/test_discovery_service_real.py",
+    "sh docs/systemd.md": "deploy/test_systemd.py",
+    "sh docs/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.
 NOT_RUN: Final = {
     "make run ": "compiles for minutes, as `make dev` does before all tests",
     "ETCDKIT_PURE=1 pip install . ": "compiles for minutes, as `make dev` does before all tests",
-    "python3 -m venv /opt/etcdkit": "needs a wheel, which takes minutes; `make wheel-test` installs one",
-    "podman build ": "needs a container engine; tests/clients/test_container.py carries out the steps of the image",
+    "podman build ": "needs a container engine; `make deploy-test` builds and runs the image with buildah",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
 }
@@ -59,6 +60,10 @@ def read_blocks() -> Iterator[Block]:
                     chapter = found[1]
                 else:
                     yield Block(found[2], page, chapter, found[3])
+
+
+def shell_blocks(page: str, chapter: str) -> list[str]:
+    return [block.text for block in read_blocks() if block.place == f"sh {page}: {chapter}"]
 
 
 def blocks_without_test() -> dict[str, list[Block]]:

@@ -53,9 +53,6 @@ other_member() {
 # What the commands of a page find.
 BEFORE: Final = {
     "docs/backup.md": r"""
-# If rclone is not installed, a stand-in checks its arguments.
-export RCLONE_CONFIG_REMOTE_TYPE=alias RCLONE_CONFIG_REMOTE_REMOTE=$PWD/remote RCLONE_CONFIG=/dev/null PATH=$PATH:$PWD
-printf '#!/bin/sh\n[ "$1" = copy ] && [ -f "$2" ]\n' >rclone; chmod +x rclone
 mkdir -m 755 etcd-backup; touch etcd-backup/etcd-20250101T0000{10..37}.123Z-1.db
 etcdctl snapshot save --keep=28 etcd-backup
 KEY=/registry/configmaps/default/settings

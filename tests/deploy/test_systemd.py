@@ -1,0 +1,163 @@
+"""Follows docs/systemd.md under a real systemd. Each test boots a new guest."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.deploy.guest import booted, make_disks
+from tests.deploy.host import QUICK_BUILD, provide, run
+from tests.e2e.page_blocks import shell_blocks
+from tests.patience import wait_until
+from tests.reference import REPOSITORY
+
+PAGE = "docs/systemd.md"
+INSTALL_WHEEL, INSTALL_UNIT = shell_blocks(PAGE, "Install")
+(INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
+(RESTORE,) = shell_blocks(PAGE, "Restore")
+(CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")
+(COPY_SETTINGS,) = shell_blocks(PAGE, "From a package")
+RELEASED_UNIT = Path(__file__).with_name("etcd-0.3.0.service")
+
+# One certificate is the CA, the member and the user root. Each service has its own copy of the key.
+CONFIGURE_TLS = """
+cd /etc/etcd
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=root \
+  -addext subjectAltName=IP:127.0.0.1 -out cert.pem -keyout member.key
+chgrp etcd member.key; chmod 640 member.key
+install -m 600 member.key backup.key
+cat >etcd.conf <<END
+ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379
+ETCD_ADVERTISE_CLIENT_URLS=https://127.0.0.1:2379
+ETCD_CERT_FILE=/etc/etcd/cert.pem
+ETCD_KEY_FILE=/etc/etcd/member.key
+ETCD_TRUSTED_CA_FILE=/etc/etcd/cert.pem
+ETCD_CLIENT_CERT_AUTH=true
+ETCD_AUDIT_LOG=/var/log/etcd/audit.log
+END
+cat >>backup.conf <<END
+ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
+ETCDCTL_CACERT=/etc/etcd/cert.pem
+ETCDCTL_CERT=/etc/etcd/cert.pem
+ETCDCTL_KEY=/etc/etcd/backup.key
+END
+"""
+
+
+@pytest.fixture(scope="module")
+def disks(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("disks")
+    tree = folder / "tree"
+    run("cp", "-a", provide("guest"), tree)
+    shutil.copytree(REPOSITORY / "contrib/systemd", tree / "srv", dirs_exist_ok=True)
+    shutil.copy(RELEASED_UNIT, tree / "srv")
+    wheel = {"DIST": str(tree / "srv"), "PYTHONS": "python3.11"}
+    run(REPOSITORY / "tools/build_wheels.sh", env=os.environ | QUICK_BUILD | wheel)
+    # Before the boot, because pip needs the network.
+    run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL, env={"PATH": "/usr/bin:/bin"})
+    (tree / "etc/etcd").mkdir()
+    (tree / "etc/etcd/backup.conf").write_text("ETCDCTL_DIAL_TIMEOUT=20s\nETCDCTL_COMMAND_TIMEOUT=20s\n")
+    make_disks(tree, folder)
+    shutil.rmtree(tree)
+    return folder
+
+
+@pytest.fixture
+def guest(disks, tmp_path):
+    with booted(disks, tmp_path / "console.log") as guest:
+        yield guest
+
+
+def ctl(guest, arguments):
+    return guest.run(f"set -a; . /etc/etcd/backup.conf; /opt/etcdkit/bin/etcdctl {arguments}")
+
+
+def wait_for(guest, condition):
+    script = f"if {condition}; then echo met; fi"
+    wait_until(lambda: guest.run(script).endswith("met"), condition, pause_seconds=3)
+
+
+def write_fstab(guest, device, mount_point, options="defaults"):
+    guest.run(f"echo '{device} {mount_point} ext4 {options}' >/etc/fstab; systemctl daemon-reload")
+
+
+def expect_refusal(guest, place):
+    guest.run("systemctl start etcd", code=1)
+    wait_for(guest, f"journalctl --output cat | grep 'refusing to start empty.* found {place}\\. '")
+    guest.run("test ! -e /var/lib/etcd/default.etcd")
+
+
+def test_install_crash_backup_restore_and_shutdown(guest):
+    guest.run(INSTALL_UNIT + CONFIGURE_TLS)
+    write_fstab(guest, "LABEL=missing", "/var/lib/etcd", "nofail,x-systemd.device-timeout=1")
+    assert "dependency" in guest.run("systemctl start etcd", code=1)
+
+    write_fstab(guest, "LABEL=etcd", "/var/lib/etcd")
+    guest.run("systemctl enable --now etcd")
+    assert guest.run("stat --format '%U %m' /var/lib/etcd/default.etcd/member") == "etcd /var/lib/etcd"
+    ctl(guest, "user add root --no-password")
+    ctl(guest, "auth enable")
+    ctl(guest, "put key saved")
+    guest.run("test -s /var/log/etcd/audit.log")
+
+    guest.run("systemctl kill --signal=KILL etcd")
+    wait_for(guest, "systemctl show --property=NRestarts etcd | grep =1 && systemctl is-active etcd")
+    assert ctl(guest, "get key") == "key\nsaved"
+
+    guest.run(INSTALL_BACKUPS + "chown etcd-backup /etc/etcd/backup.key; date --set '7 hours'")
+    wait_for(guest, "test -e /var/lib/etcd-backup/etcd_backup.prom")
+    metrics = guest.run("setpriv --reuid=nobody cat /var/lib/etcd-backup/etcd_backup.prom")
+    assert "etcd_backup_last_attempt_successful 1" in metrics
+
+    guest.run("systemctl disable --now etcd-backup.timer; systemctl enable --now etcd-archive")
+    wait_for(guest, "test -s /var/lib/etcd-archive/times.journal")
+    ctl(guest, "put key later")
+    guest.run("systemctl stop etcd etcd-archive")
+    assert guest.run("systemctl --failed --no-legend") == ""
+    assert guest.run("/opt/etcdkit/bin/etcdutl snapshot get /var/lib/etcd-archive/*-2-3.db key").endswith("later")
+
+    guest.run(RESTORE)
+    assert ctl(guest, "get key") == "key\nsaved"
+
+    # In the old folder, the archiver would wait ten minutes before it saves the restored cluster.
+    guest.run("rm -r /var/lib/etcd-archive; systemctl start etcd-archive")
+    wait_for(guest, "test -s /var/lib/etcd-archive/times.journal")
+    guest.run("systemctl start --no-block etcd-backup")
+    log = guest.power_off()
+    assert log.index("Snapshot saved at /var/lib/etcd-archive") < log.index("Stopping etcd.service")
+    assert "etcd.service: Deactivated successfully" in log
+    assert "Failed with result" not in log
+
+
+def test_upgrade_from_the_released_unit(guest):
+    guest.run(f"cp {RELEASED_UNIT.name} /etc/systemd/system/etcd.service; systemctl enable --now etcd")
+    ctl(guest, "put key old")
+    guest.run("systemctl stop etcd; test -L /var/lib/etcd")
+    guest.run("mount LABEL=etcd /mnt; cp -aT /var/lib/private/etcd /mnt; umount /mnt")
+
+    guest.run(INSTALL_UNIT + "systemctl start etcd")
+    assert ctl(guest, "get key") == "key\nold"
+
+    # The same data on a disk, at the only mount point that worked with the released unit.
+    guest.run("systemctl stop etcd; rm -r /var/lib/etcd; ln -s private/etcd /var/lib/etcd")
+    write_fstab(guest, "LABEL=etcd", "/var/lib/private/etcd")
+    expect_refusal(guest, "/var/lib/private/etcd")
+    guest.run(CHANGE_MOUNT_POINT)
+    assert ctl(guest, "get key") == "key\nold"
+
+
+def test_migration_from_the_package_of_debian(guest):
+    guest.run("dpkg --install etcd-server_*.deb")
+    ctl(guest, "put key packaged")
+    members = ctl(guest, "member list")
+
+    guest.run("systemctl stop etcd\n" + INSTALL_UNIT)
+    expect_refusal(guest, "/var/lib/etcd/default/member")
+
+    guest.run(COPY_SETTINGS + "systemctl enable --now etcd")
+    assert "/opt/etcdkit/bin/etcd" in guest.run("systemctl show --property=ExecStart etcd")
+    assert ctl(guest, "get key") == "key\npackaged"
+    assert ctl(guest, "member list") == members

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# Sets up one input of `make deploy-test` in build/deploy, unless it is there, and prints its folder. The tests call it.
+#
+#   tools/deploy.sh base       a minimal Debian 12 with Python 3.11; also installs QEMU and buildah on this machine
+#   tools/deploy.sh guest      the same with systemd, a kernel, and Debian's etcd package as a file
+#   tools/deploy.sh storage    rclone and MinIO from conda-forge
+#
+# `base` and `guest` need root, on Debian 12 for x86-64. To get newer packages, remove build/deploy.
+set -eu
+cd "$(dirname "$0")/.."
+folder=$PWD/build/deploy/$1
+export DEBIAN_FRONTEND=noninteractive
+
+fail() {
+  echo "make deploy-test needs $1" >&2
+  exit 1
+}
+
+install_tools() {
+  [ "$(id -u) $(uname -m)" = "0 x86_64" ] || fail "root on x86-64"
+  missing=
+  for pair in debootstrap:debootstrap qemu-system-x86_64:qemu-system-x86 mkfs.ext4:e2fsprogs buildah:buildah; do
+    command -v "${pair%:*}" >/dev/null || missing="$missing ${pair#*:}"
+  done
+  [ -n "$missing" ] || return 0
+  command -v apt-get >/dev/null || fail "these packages (Debian's names):$missing"
+  apt-get update -qq
+  # shellcheck disable=SC2086
+  apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends $missing
+}
+
+# The namespaces end with the script, so no mount or process is left.
+inside() { unshare --pid --fork --mount-proc --root="$folder" env LC_ALL=C sh -ec "$1"; }
+
+make_base() {
+  unshare --mount debootstrap --variant=minbase bookworm "$folder"
+  echo force-unsafe-io >"$folder/etc/dpkg/dpkg.cfg.d/unsafe-io"
+  cp /etc/hosts "$folder/etc/"
+  inside 'apt-get install -y -qq --no-install-recommends python3-venv python3-dev python-is-python3 netbase
+    apt-get clean'
+  # pip trusts the same authorities as on this machine, for example that of a company's proxy.
+  cp "${PIP_CERT:-/etc/ssl/certs/ca-certificates.crt}" "$folder/etc/pip-ca.crt"
+  printf '[global]\ncert = /etc/pip-ca.crt\n' >"$folder/etc/pip.conf"
+}
+
+make_guest() {
+  base=$(tools/deploy.sh base)
+  cp -a "$base" "$folder"
+  # This kernel needs no initrd and no modules for NVMe and ext4.
+  # shellcheck disable=SC2016
+  inside 'apt-get install -y -qq --no-install-recommends systemd systemd-sysv udev dbus adduser openssl
+    apt-get clean
+    cd /srv
+    apt-get download -qq etcd-server $(apt-cache depends linux-image-cloud-amd64 | sed -n "s/.*Depends: //p")
+    dpkg-deb --fsys-tarfile linux-image-*.deb | tar -xO --wildcards "./boot/vmlinuz-*" >/vmlinuz
+    rm linux-image-*.deb'
+}
+
+make_storage() {
+  command -v micromamba >/dev/null || fail "micromamba, to install rclone and MinIO from conda-forge"
+  micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge --no-deps minio-server rclone
+}
+
+[ "$1" = storage ] || install_tools >&2
+if [ ! -e "$folder.complete" ]; then
+  rm -rf --one-file-system "$folder"
+  mkdir -p build/deploy
+  "make_$1" >&2
+  touch "$folder.complete"
+fi
+echo "$folder"
