@@ -51,12 +51,13 @@ class LogCompactor:
         *,
         catchup_entries: int,
         follower_indexes: Callable[[], list[int]],
-        is_log_needed: Callable[[int], bool],
+        is_log_needed: Callable[[int, bool], bool],
         schedule: Callable[[], None],
     ) -> None:
         """`follower_indexes`: for each connected follower, the index after which it needs the log.
 
         `is_log_needed`: whether a follower needs the log up to an index, to continue after the snapshot that it gets.
+        Its second argument says whether the log is within the limit for followers.
         `schedule` starts another turn, which calls `poll`.
         """
         self._storage = storage
@@ -135,7 +136,8 @@ class LogCompactor:
         """Remove the entries up to `index`; return False if they must stay."""
         if index < self._storage.first_index():
             return True
-        if not is_forced and self._is_log_needed(index):
+        is_small = self._total_bytes - self._marks[0].total_bytes <= FOLLOWER_FACTOR * self._catchup_bytes
+        if not is_forced and self._is_log_needed(index, is_small):
             return False
         self._dropped += self._storage.compact(index)
         passed = bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index)

@@ -39,6 +39,9 @@ SENDS_AT_ONCE_MAX: Final = 2
 # and more for a large file. The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
 INSTALL_BYTES_PER_SECOND: Final = 10_000_000
+# A follower on an overloaded machine needs longer, and would be too late again after each further snapshot. So it gets
+# this many times as long, while the log takes little memory.
+SMALL_LOG_TIME_FACTOR: Final = 20
 # The pause before an attempt, by the number of refusals in a row. A follower without room refuses each snapshot, and
 # each export costs a commit and a process.
 RETRY_SECONDS: Final = (0.0, 0.0, 1.0, 2.0, 4.0)
@@ -59,7 +62,8 @@ class _Received(NamedTuple):
     """The last snapshot that a follower has received."""
 
     snapshot_index: int
-    catch_up_until: float
+    sent_at: float
+    catch_up_seconds: float
 
 
 class SnapshotSender:
@@ -90,12 +94,12 @@ class SnapshotSender:
         self._received: dict[int, _Received] = {}  # by the id of the follower
         self._refusals: Counter[int] = Counter()  # in a row, by the id of the follower
 
-    def is_log_needed(self, index: int) -> bool:
+    def is_log_needed(self, index: int, is_log_small: bool = False) -> bool:
         """Return whether a follower that gets a snapshot, or has just got one, needs entries up to `index`."""
         # Until a new member has installed the snapshot, it refuses our streams: it often seems not connected.
         return self.in_flight > 0 or any(
             match < index and (is_installing or self._transport.active_since(member_id) is not None)
-            for member_id, match, is_installing in self._catching_up()
+            for member_id, match, is_installing in self._catching_up(SMALL_LOG_TIME_FACTOR if is_log_small else 1)
         )
 
     def follower_indexes(self) -> list[int]:
@@ -110,10 +114,11 @@ class SnapshotSender:
         """Return whether a snapshot is being exported, sent, or installed by a follower."""
         return self.in_flight > 0 or any(is_installing for _, _, is_installing in self._catching_up())
 
-    def _catching_up(self) -> Iterator[tuple[int, int, bool]]:
+    def _catching_up(self, time_factor: int = 1) -> Iterator[tuple[int, int, bool]]:
         """Yield id, last index and whether it still installs, for each follower that has just got a snapshot."""
         for member_id, received in self._received.items():
-            progress = self._raft.status().progress.get(member_id) if self._clock() < received.catch_up_until else None
+            is_recent = self._clock() < received.sent_at + time_factor * received.catch_up_seconds
+            progress = self._raft.status().progress.get(member_id) if is_recent else None
             if progress is not None:
                 yield member_id, progress.match, progress.match < received.snapshot_index
 
@@ -192,6 +197,6 @@ class SnapshotSender:
             self._refusals[message.to] += 1
         else:
             del self._refusals[message.to]
-            until = self._clock() + CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
-            self._received[message.to] = _Received(message.snapshot.index, until)
+            seconds = CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
+            self._received[message.to] = _Received(message.snapshot.index, self._clock(), seconds)
             log_info(self._log, "sent merged snapshot", **fields)

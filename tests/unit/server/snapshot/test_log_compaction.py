@@ -15,13 +15,13 @@ class Log:
     def __init__(self, catchup_entries=5_000):
         self.storage = MemoryStorage()
         self.followers = []
-        self.is_sending = False
+        self.is_sending = self.is_install_late = False
         self.turns_wanted = 0
         self.compactor = LogCompactor(
             self.storage,
             catchup_entries=catchup_entries,
             follower_indexes=lambda: self.followers,
-            is_log_needed=lambda index: self.is_sending,
+            is_log_needed=lambda index, is_small: self.is_sending or (self.is_install_late and is_small),
             schedule=self.schedule,
         )
 
@@ -104,6 +104,17 @@ def test_a_snapshot_on_disk_does_not_wait_for_a_slow_follower():
 
     assert log.compactor.maybe_compact_behind(195, THREE) == 185
     assert log.storage.first_index() == 186
+
+
+def test_a_late_installation_keeps_the_log_only_while_it_is_small():
+    log = Log(catchup_entries=10)
+    log.is_install_late = True
+    log.apply(250, LARGE)
+    assert log.compactor.maybe_compact_behind(250, THREE) is None
+    assert len(log) == 250
+    log.apply(10, LARGE)
+
+    assert len(log) < 20
 
 
 def test_nothing_is_removed_while_a_snapshot_is_sent():

@@ -302,6 +302,9 @@ def test_the_log_is_not_kept_for_ever_for_a_follower_that_does_not_catch_up(tmp_
             assert leader.sender.is_log_needed(1), "the size of the file gives more time"
             leader.now += 1
             assert not leader.sender.is_log_needed(1)
+            assert leader.sender.is_log_needed(1, is_log_small=True), "a starved follower must not start over"
+            leader.now *= 20
+            assert not leader.sender.is_log_needed(1, is_log_small=True)
 
     run(scenario())
 
