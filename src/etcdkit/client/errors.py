@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
-
-from etcdkit.base.errors import ABORTED, CANCELED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, Compacted, EtcdError
-from etcdkit.client.rpc.errors import CANCELED_TEXT, DEADLINE_TEXT, RPC_PREFIX
-
-_UNCLEAR_TEXTS: Final = (DEADLINE_TEXT, CANCELED_TEXT, RPC_PREFIX, "latest balancer error", "connection error")
+from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, Compacted, EtcdError
 
 
 class Unreachable(EtcdError):
@@ -52,21 +47,3 @@ class Conflict(EtcdError):
 
     code = ABORTED
     text = "the keys were changed by others at each attempt"
-
-
-def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
-    """Return an error that names endpoint and cause, instead of gRPC's words."""
-    if isinstance(error, Unreachable):
-        return error
-    is_broken_off = error.code in (UNAVAILABLE, INTERNAL) and error.text.startswith(RPC_PREFIX)
-    if not (is_broken_off or (error.reason and error.text.startswith(_UNCLEAR_TEXTS))):
-        return error
-    cause = error.reason or error.text
-    if is_write and not error.is_unsent:
-        return OutcomeUnknown(f"{cause}; the write may have been carried out", error.code)
-    return NotSent(cause, error.code)
-
-
-def is_transient(error: EtcdError) -> bool:
-    """Return whether a read or a watch may succeed later, without anything being changed."""
-    return error.code in (UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL) and not isinstance(error, LeaseLost)

@@ -11,7 +11,8 @@ import pytest
 
 from etcdkit import AsyncClient, Client
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError, KeyNotFound
-from etcdkit.client.errors import NotSent, Unreachable, explain
+from etcdkit.client.core.failure import explain
+from etcdkit.client.errors import NotSent, Unreachable
 from etcdkit.client.rpc.errors import call_reason, client_error, dial_error, preface_error, wait_error
 
 

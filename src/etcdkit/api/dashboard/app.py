@@ -19,7 +19,8 @@ from etcdkit.api.dashboard.files import read_file
 from etcdkit.api.dashboard.guard import Guard
 from etcdkit.api.dashboard.operations import CHANGES, READS, STREAMS
 from etcdkit.api.gateway.status import http_status
-from etcdkit.base.errors import PERMISSION_DENIED, EtcdError, RequestTooManyRequests
+from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
+from etcdkit.client.core.failure import Failure, classify
 
 PREFIX: Final = "/dashboard/"
 API_PREFIX: Final = "/dashboard/api/"
@@ -106,7 +107,7 @@ class Dashboard:
                 return _text(404, "404 page not found")
             return _json(200, await operation(calls, fields))
         except EtcdError as error:
-            status = 429 if error.text == RequestTooManyRequests.text else http_status(error.code)
+            status = 429 if classify(error) is Failure.RATE_LIMITED else http_status(error.code)
             return _json(401 if asks_for_login(error) else status, _describe(error))
 
 

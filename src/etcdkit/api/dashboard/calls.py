@@ -12,11 +12,9 @@ from typing import Protocol
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import NEEDS_LOGIN, classify
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
-
-# The ends of the texts with which a cluster asks for a login. Some methods begin them with `auth:`.
-_LOGIN_TEXTS = ("user name is empty", "invalid auth token", "revision in header is old")
 
 
 class ClusterCalls(Protocol):
@@ -38,4 +36,4 @@ class ClusterCalls(Protocol):
 
 def asks_for_login(error: EtcdError) -> bool:
     """Return whether the user must log in (again)."""
-    return error.text.endswith(_LOGIN_TEXTS)
+    return classify(error) in NEEDS_LOGIN

@@ -33,7 +33,7 @@ from etcdkit.client.aio.semaphore import AsyncSemaphore
 from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
-from etcdkit.client.errors import explain
+from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
+from etcdkit.client.core.failure import with_reason
 from etcdkit.client.rpc.aio import AsyncLogin
-from etcdkit.client.rpc.errors import with_reason
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.aio import AsyncRpcClient

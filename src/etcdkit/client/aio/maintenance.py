@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.files import open_private
 from etcdkit.client.aio.runtime import sync_file
-from etcdkit.client.errors import explain
+from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.values import Alarm, Status

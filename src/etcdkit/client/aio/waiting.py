@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.aio.runtime import sleep
 from etcdkit.client.aio.watch import RETRY_SECONDS, AsyncWatch
-from etcdkit.client.errors import Closed, LeaseLost, is_transient
+from etcdkit.client.core.failure import is_transient
+from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import txn_request
 

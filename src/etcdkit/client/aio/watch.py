@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncHome, read_watch, sleep
 from etcdkit.client.aio.turns import AsyncTurns
+from etcdkit.client.core.failure import explain, is_transient
 from etcdkit.client.deadlines import deadline_after, seconds_until
-from etcdkit.client.errors import Closed, Restored, explain, is_transient
+from etcdkit.client.errors import Closed, Restored
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request

@@ -12,7 +12,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
-from etcdkit.client.rpc.errors import DEADLINE_TEXT
+from etcdkit.client.core.failure import DEADLINE_TEXT
 from etcdkit.client.rpc.watch_state import PROGRESS_REQUEST, WatchState
 
 if TYPE_CHECKING:

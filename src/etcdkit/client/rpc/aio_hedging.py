@@ -10,8 +10,9 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
-from etcdkit.client.rpc import errors, retry
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import MEMBER_FAULTS, classify
+from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.log import log_retry
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
 
@@ -81,7 +82,7 @@ class AsyncHedgedRead:
             answer = unary_result(self._calls.pop(connection).stream)
         except EtcdError as error:
             self._client.note_failure(connection, error)
-            if self._calls and retry.is_fault_of_member(error):
+            if self._calls and classify(error) in MEMBER_FAULTS:
                 self._ask_at = min(self._ask_at, monotonic() + PAUSE_SECONDS)
                 return None
             raise
@@ -92,5 +93,4 @@ class AsyncHedgedRead:
 
 
 def _silence(connection: AsyncConnection) -> EtcdError:
-    error = EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED)
-    return errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown))
+    return errors.wait_error(None, [connection.endpoint])

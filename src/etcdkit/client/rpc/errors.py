@@ -11,18 +11,15 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, INVALID_ARGUMENT, UNAVAILABLE, EtcdError
+from etcdkit.client.core.failure import CANCELED_TEXT, CLOSED_REASON, RPC_PREFIX, find_class, timeout_error, with_reason
 from etcdkit.transport.dial.reasons import grpc_dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT
 
 if TYPE_CHECKING:
     from etcdkit.client.rpc.endpoint import Endpoint
 
-DEADLINE_TEXT: Final = "context deadline exceeded"
-CANCELED_TEXT: Final = "context canceled"
-RPC_PREFIX: Final = "rpc error: code = "
 # The error of the first call if a client has no endpoints.
 NO_ENDPOINTS_TEXT: Final = "etcdclient: no available endpoints"
-CLOSED_REASON: Final = "the client was closed"
 
 
 class InvalidEndpoint(EtcdError, ValueError):
@@ -44,25 +41,10 @@ def client_error(error: EtcdError) -> EtcdError:
     if known is not None:
         return with_reason(known(error.text, error.code), error.reason)
     if error.code == DEADLINE_EXCEEDED:
-        return with_reason(EtcdError(DEADLINE_TEXT, DEADLINE_EXCEEDED), error.reason)
+        return timeout_error(error.reason)
     if error.code == CANCELED:
         return with_reason(EtcdError(CANCELED_TEXT, CANCELED), error.reason)
     return with_reason(EtcdError(rpc_text(error), error.code), error.reason)
-
-
-def with_reason(error: EtcdError, reason: str) -> EtcdError:
-    """Return the error, after noting what happened in plain words."""
-    error.reason = error.reason or reason
-    return error
-
-
-def find_class(text: str) -> type[EtcdError] | None:
-    """Return the class with this text: clients recognize etcd's errors by their text.
-
-    A member in the same process has classes of its own, which no client knows.
-    """
-    kinds = (kind for kind in EtcdError.__subclasses__() if kind.__module__ == EtcdError.__module__)
-    return next((kind for kind in kinds if kind.text == text), None)
 
 
 def call_reason(error: EtcdError, address: str) -> str:
@@ -99,6 +81,6 @@ def wait_error(last_dial: EtcdError | None, endpoints: Sequence[Endpoint] = ()) 
     if last_dial is None:
         addresses = ", ".join(endpoint.shown for endpoint in endpoints)
         reason = f"no answer in time from {addresses}" if addresses else ""
-        return with_reason(EtcdError(DEADLINE_TEXT, DEADLINE_EXCEEDED), reason)
+        return timeout_error(reason)
     error = EtcdError(f"latest balancer error: last connection error: {last_dial.text}", DEADLINE_EXCEEDED)
     return with_reason(error, last_dial.reason)

@@ -7,7 +7,8 @@ from collections.abc import Awaitable, Callable
 from time import monotonic
 from typing import TypeVar
 
-from etcdkit.base.errors import EtcdError, RequestTooManyRequests
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.rpc.retry import LIMITED_PAUSE_SECONDS
 
 Result = TypeVar("Result")
@@ -20,6 +21,6 @@ async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -
         try:
             return await send()
         except EtcdError as error:
-            if error.text != RequestTooManyRequests.text or monotonic() >= deadline:
+            if classify(error) is not Failure.RATE_LIMITED or monotonic() >= deadline:
                 raise
         await asyncio.sleep(LIMITED_PAUSE_SECONDS)

@@ -8,6 +8,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
+from etcdkit.client.core.failure import timeout_error
 from etcdkit.client.rpc import errors, method, retry
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -54,7 +55,7 @@ class Renewal:
                 elif not retry.is_stale_token(error):
                     self._client.pool.pause(min(retry.KEEP_ALIVE_PAUSE_SECONDS, left / 10), deadline)
                 if deadline is not None and monotonic() >= deadline:
-                    late = EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED)
+                    late = timeout_error()
                     raise errors.with_reason(late, error.reason or error.text) from None
             except BaseException:
                 self.close()  # the next renewal would take the answer to this one for its own
@@ -84,7 +85,7 @@ class Renewal:
         try:
             message = self._client.pool.read(stream, None if seconds == inf else seconds)
         except TimeoutError:
-            raise EtcdError(errors.DEADLINE_TEXT, DEADLINE_EXCEEDED) from None
+            raise timeout_error() from None
         if message is None:
             raise EtcdError("the server ended the keep-alive stream without an answer", UNAVAILABLE)
         return rpc.LeaseKeepAliveResponse.FromString(message)

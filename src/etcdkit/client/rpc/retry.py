@@ -41,7 +41,7 @@ from etcdkit.base.errors import (
     RequestTooManyRequests,
     UserEmpty,
 )
-from etcdkit.client.rpc.errors import CLOSED_REASON
+from etcdkit.client.core.failure import CLOSED_REASON
 from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT, NO_TRAILERS_TEXT
 
 # As in etcd's client: after so many failures on so many endpoints, a call will not succeed.

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
-from etcdkit.client.errors import explain
+from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method

@@ -9,7 +9,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.errors import is_transient
+from etcdkit.client.core.failure import is_transient
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import USE_DEFAULT

@@ -11,8 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import with_reason
 from etcdkit.client.rpc.client import Login
-from etcdkit.client.rpc.errors import with_reason
 from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
 
 if TYPE_CHECKING:

@@ -22,8 +22,9 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
+from etcdkit.client.core.failure import explain
 from etcdkit.client.deadlines import deadline_after, seconds_until
-from etcdkit.client.errors import Closed, Unreachable, explain
+from etcdkit.client.errors import Closed, Unreachable
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request

@@ -14,7 +14,8 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError
-from etcdkit.client.errors import Closed, LeaseLost, is_transient
+from etcdkit.client.core.failure import is_transient
+from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import txn_request
 from etcdkit.client.sync.runtime import sleep

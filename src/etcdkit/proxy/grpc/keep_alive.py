@@ -13,11 +13,12 @@ from collections import defaultdict
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.client.core.failure import classify
 from etcdkit.client.rpc.method import LEASE_KEEP_ALIVE_PATH
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.kv import parse
 from etcdkit.proxy.grpc.members import TOKEN, MemberChannels, token_of
-from etcdkit.proxy.grpc.shared_watch import LOST_CODES, NEEDS_LEADER
+from etcdkit.proxy.grpc.shared_watch import MEMBER_LOST, NEEDS_LEADER
 from etcdkit.transport.grpc.call import Call
 
 
@@ -97,7 +98,7 @@ class Renewals:
                 await self._exchange()
             except EtcdError as error:
                 failures = 1 if self._was_answered else failures + 1
-                if error.code not in LOST_CODES or failures > len(self._members.endpoints):
+                if classify(error) not in MEMBER_LOST or failures > len(self._members.endpoints):
                     self._fail(error)
                     failures = 0
                 self._unsent = asyncio.Queue()

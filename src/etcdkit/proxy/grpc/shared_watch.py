@@ -14,8 +14,9 @@ import contextlib
 from random import random
 from typing import Final, Protocol
 
-from etcdkit.base.errors import CANCELED, UNAVAILABLE, EtcdError, NoLeader
+from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.varint import encode_varint
+from etcdkit.client.core.failure import NOT_SERVING, Failure, classify
 from etcdkit.client.rpc import retry
 from etcdkit.client.rpc.method import WATCH_PATH
 from etcdkit.pb import rpc_pb2 as rpc
@@ -27,8 +28,8 @@ from etcdkit.transport.grpc.channel import ClientStream
 
 # The tag of WatchResponse.watch_id.
 WATCH_ID_TAG: Final = b"\x10"
-# The codes with which a stream ends if its member stops or is lost.
-LOST_CODES: Final = (UNAVAILABLE, CANCELED)
+# The failures with which a stream ends if its member stops or is lost.
+MEMBER_LOST: Final = (*NOT_SERVING, Failure.CANCELED)
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
 # The watch id in the answer to PROGRESS_REQUEST.
 OF_ALL_WATCHES: Final = -1
@@ -162,11 +163,11 @@ class SharedWatch:
                 await self._follow()
                 return
             except EtcdError as error:
-                if error.code not in LOST_CODES:
+                if classify(error) not in MEMBER_LOST:
                     self._fail(error)
                     return
                 failures = 1 if self._was_answered else failures + 1
-                if error.text == NoLeader.text and failures >= len(self._members.endpoints):
+                if classify(error) is Failure.NO_LEADER and failures >= len(self._members.endpoints):
                     for receiver in list(self.receivers):
                         receiver.lose_leader()
                 # Try every member once, then wait, longer each time.

@@ -10,8 +10,9 @@ from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, Exit
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.etcdctl.session import Session
+from etcdkit.client.core.failure import DEADLINE_TEXT
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.errors import DEADLINE_TEXT, client_error
+from etcdkit.client.rpc.errors import client_error
 from etcdkit.client.rpc.method import KV_RANGE, RANGE_STREAM_PATH, USE_DEFAULT
 from etcdkit.client.rpc.request import range_request
 from etcdkit.pb import rpc_pb2 as rpc

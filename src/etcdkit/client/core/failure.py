@@ -1,0 +1,115 @@
+"""Classifies failed calls, for the clients, the dashboard and the proxy.
+
+etcd's errors are recognized by their texts: one code has many meanings, and codes differ between versions.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import Final
+
+from etcdkit.base import errors as etcd
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.errors import LeaseLost, NotSent, OutcomeUnknown, Unreachable
+from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT, NO_TRAILERS_TEXT
+
+DEADLINE_TEXT: Final = "context deadline exceeded"
+CANCELED_TEXT: Final = "context canceled"
+RPC_PREFIX: Final = "rpc error: code = "
+CLOSED_REASON: Final = "the client was closed"
+_UNCLEAR_TEXTS: Final = (DEADLINE_TEXT, CANCELED_TEXT, RPC_PREFIX, "latest balancer error", "connection error")
+
+
+class Failure(Enum):
+    NOT_SENT = auto()
+    NO_LEADER = auto()
+    LEARNER = auto()
+    UNAVAILABLE = auto()  # the member or its connection was lost
+    INTERNAL = auto()  # for example, the stream was reset
+    TIMED_OUT = auto()
+    CANCELED = auto()  # by the member
+    STALE_TOKEN = auto()
+    AUTH_CHANGED = auto()  # users or roles have changed since the login, or since the permission check
+    RATE_LIMITED = auto()
+    FINAL = auto()  # every member would refuse it again
+    OTHER = auto()
+
+
+NEEDS_LOGIN: Final = (Failure.STALE_TOKEN, Failure.AUTH_CHANGED)
+NOT_SERVING: Final = (Failure.NOT_SENT, Failure.NO_LEADER, Failure.LEARNER, Failure.UNAVAILABLE)
+# After these, other members are preferred for a while.
+MEMBER_FAULTS: Final = (*NOT_SERVING, Failure.TIMED_OUT)
+
+_BY_TEXT: Final = {
+    NEVER_SENT_TEXT: Failure.NOT_SENT,
+    "there is no address available": Failure.NOT_SENT,
+    NO_TRAILERS_TEXT: Failure.UNAVAILABLE,
+    etcd.NoLeader.text: Failure.NO_LEADER,
+    etcd.NotSupportedForLearner.text: Failure.LEARNER,
+    etcd.InvalidAuthToken.text: Failure.STALE_TOKEN,
+    etcd.UserEmpty.text: Failure.STALE_TOKEN,  # authentication was enabled after the last login
+    etcd.AuthOldRevision.text: Failure.AUTH_CHANGED,
+    "etcdserver: revision in header is old": Failure.AUTH_CHANGED,  # etcd 3.5.1
+    etcd.RequestTooManyRequests.text: Failure.RATE_LIMITED,
+}
+_BY_CODE: Final = {
+    etcd.UNAVAILABLE: Failure.UNAVAILABLE,
+    etcd.INTERNAL: Failure.INTERNAL,
+    etcd.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
+    etcd.CANCELED: Failure.CANCELED,
+    etcd.INVALID_ARGUMENT: Failure.FINAL,
+    etcd.PERMISSION_DENIED: Failure.FINAL,
+    etcd.UNAUTHENTICATED: Failure.FINAL,
+    etcd.UNIMPLEMENTED: Failure.FINAL,
+}
+
+
+def classify(error: EtcdError) -> Failure:
+    """Return the kind of a gRPC status, or of the client's error for it."""
+    if error.reason == CLOSED_REASON or isinstance(error, LeaseLost):
+        return Failure.FINAL
+    # Some methods of 3.5 begin their texts with "auth:".
+    text = status_text(error.text).replace("auth:", "etcdserver:", 1)
+    return _BY_TEXT.get(text) or _BY_CODE.get(error.code, Failure.OTHER)
+
+
+def is_transient(error: EtcdError) -> bool:
+    """Return whether a read or a watch may succeed later, without anything being changed."""
+    return classify(error) in (*MEMBER_FAULTS, Failure.INTERNAL)
+
+
+def status_text(text: str) -> str:
+    """Return the text without "rpc error: code = ... desc = "."""
+    return text.rpartition(" desc = ")[2]
+
+
+def timeout_error(reason: str = "") -> EtcdError:
+    return with_reason(EtcdError(DEADLINE_TEXT, etcd.DEADLINE_EXCEEDED), reason)
+
+
+def with_reason(error: EtcdError, reason: str) -> EtcdError:
+    """Return the error, after noting what happened in plain words."""
+    error.reason = error.reason or reason
+    return error
+
+
+def find_class(text: str) -> type[EtcdError] | None:
+    """Return the class with this text: clients recognize etcd's errors by their text.
+
+    A member in the same process has classes of its own, which no client knows.
+    """
+    kinds = (kind for kind in EtcdError.__subclasses__() if kind.__module__ == EtcdError.__module__)
+    return next((kind for kind in kinds if kind.text == text), None)
+
+
+def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
+    """Return an error that names endpoint and cause, instead of gRPC's words."""
+    if isinstance(error, Unreachable):
+        return error
+    is_broken_off = error.code in (etcd.UNAVAILABLE, etcd.INTERNAL) and error.text.startswith(RPC_PREFIX)
+    if not (is_broken_off or (error.reason and error.text.startswith(_UNCLEAR_TEXTS))):
+        return error
+    cause = error.reason or error.text
+    if is_write and not error.is_unsent:
+        return OutcomeUnknown(f"{cause}; the write may have been carried out", error.code)
+    return NotSent(cause, error.code)
