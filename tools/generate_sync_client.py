@@ -18,13 +18,14 @@ from typing import Final
 CLIENT: Final = Path(__file__).resolve().parent.parent / "src" / "etcdkit" / "client"
 # Written by hand in both halves.
 BY_HAND: Final = ("__init__.py", "runtime.py")
-# Of the thin client: the result and its source. Its pools and watches are written by hand.
+# Of the thin client: the result and its source. Its pools and watchers are written by hand.
 OF_RPC: Final = {
     "rpc/client.py": "rpc/aio.py",
-    "rpc/heartbeat.py": "rpc/aio_heartbeat.py",
+    "rpc/caller.py": "rpc/aio_caller.py",
     "rpc/hedging.py": "rpc/aio_hedging.py",
     "rpc/renewal.py": "rpc/aio_renewal.py",
     "rpc/services.py": "rpc/aio_services.py",
+    "rpc/watch_stream.py": "rpc/aio_watch_stream.py",
 }
 WORDS: Final = (
     (r"(?s)^ *# async only\n.*?# end\n", ""),

@@ -13,7 +13,8 @@ import urllib.request
 
 import pytest
 
-from etcdkit import AsyncClient, Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
+from etcdkit import Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
+from etcdkit.client.core.watch import SILENCE_SECONDS, Phase
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.client_halves import HALVES, beside, block, done, enter, leave, until_count
 from tests.patience import PATIENCE_SECONDS, until, wait_until
@@ -266,8 +267,7 @@ def test_a_watch_without_permission_raises_permission_denied(half):
 
 
 def test_a_quiet_watch_survives_a_compaction_and_a_restart(half, monkeypatch):
-    module = "aio_heartbeat" if half is AsyncClient else "heartbeat"
-    monkeypatch.setattr(f"etcdkit.client.rpc.{module}.SILENCE_SECONDS", 0.05)
+    monkeypatch.setitem(SILENCE_SECONDS, Phase.OPEN, 0.05)
 
     async def scenario(client):
         async def has_followed():

@@ -15,11 +15,11 @@ from tests.reference import clean_environment
 HASTY_ETCDCTL: Final = """
 import sys
 from etcdkit.cli.etcdctl.main import main
-from etcdkit.client.rpc import retry
+from etcdkit.client.core import attempts
 from etcdkit.transport.grpc import keepalive
 
 keepalive.PING_SECONDS_MIN = 0.2
-retry.KEEP_ALIVES_PER_TTL = 3000
+attempts.KEEP_ALIVES_PER_TTL = 3000
 sys.exit(main())
 """
 

@@ -9,9 +9,9 @@ from typing import Final
 import pytest
 
 from etcdkit import Client, EtcdError
+from etcdkit.client.core.attempts import TOKENS_MAX
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.client.rpc.client import Login
-from etcdkit.client.rpc.retry import TOKENS_MAX
 from etcdkit.pb import rpc_pb2 as rpc
 from tests.compat.auth_matrix import CHEAP
 from tests.e2e.followers import Follower

@@ -20,6 +20,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import UNKNOWN, EtcdError
+from etcdkit.client.core.watch import cancel_text
 from etcdkit.client.rpc.request import (
     Operation,
     delete_request,
@@ -27,7 +28,6 @@ from etcdkit.client.rpc.request import (
     put_request,
     watch_request,
 )
-from etcdkit.client.rpc.watch_state import cancel_text
 from etcdkit.pb import kv_pb2
 
 if TYPE_CHECKING:

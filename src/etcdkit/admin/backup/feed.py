@@ -11,11 +11,11 @@ from collections import deque
 from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.core.attempts import LIMITED_SECONDS_MAX
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.errors import client_error
 from etcdkit.client.rpc.request import watch_request
-from etcdkit.client.rpc.retry import LIMITED_SECONDS_MAX
 from etcdkit.pb import rpc_pb2 as rpc
 
 # A read with this timeout takes only what has arrived already.

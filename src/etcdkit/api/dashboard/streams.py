@@ -12,9 +12,9 @@ from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.keys import describe
 from etcdkit.api.dashboard.members import find_member
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, PermissionDenied, UserEmpty
+from etcdkit.client.core.watch import cancel_text
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request, watch_request
-from etcdkit.client.rpc.watch_state import cancel_text
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, detach, shielded, sleep
+from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.space import to_number
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
 from etcdkit.client.core.failure import with_reason
-from etcdkit.client.rpc.aio import AsyncLogin
+from etcdkit.client.rpc.aio_caller import AsyncLogin
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
+    from etcdkit.client.rpc.aio_caller import AsyncCaller
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0
@@ -39,7 +39,7 @@ class AsyncSharedLogin(AsyncLogin):
         self._seconds = None if timeout is None else max(timeout, LOGIN_SECONDS)
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
-    async def renew(self, client: AsyncRpcClient, deadline: float | None) -> None:
+    async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
         await client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt()
         attempt = self._attempts.setdefault(home, own)

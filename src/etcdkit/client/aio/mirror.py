@@ -22,14 +22,14 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, read_watch, resolve
+from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, resolve
 from etcdkit.client.core.failure import explain
+from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, Unreachable
 from etcdkit.client.log import LOG
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
-from etcdkit.client.rpc.watch_state import cancel_error
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, KeyValue
 
@@ -249,7 +249,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
     def _open_watch(self) -> AsyncWatcher:
         first, end = self._client.space.prefix(self._prefix)
         self._watcher = self._client.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
-        self._watcher.state.supervise(resumes=True)
+        self._watcher.supervise()
         return self._watcher
 
     def _close_watch(self) -> None:
@@ -261,14 +261,14 @@ class AsyncMirror(Mapping[str, KeyValue]):
         assert watcher is not None
         is_outdated = False
         try:
-            while not (stopping.is_set() or watcher.state.canceled):  # by the end of the block, or of the client
+            while not (stopping.is_set() or watcher.is_closed):  # by the end of the block, or of the client
                 try:
                     if is_outdated or self._error is not None:
                         await self._read_again(stopping)
                         is_outdated, refusal = False, None
                     else:
                         refusal = await self._take_changes(watcher, stopping)
-                    if stopping.is_set() or (watcher.state.canceled and refusal is None):
+                    if stopping.is_set() or (watcher.is_closed and refusal is None):
                         break
                     watcher.close()
                     watcher = self._open_watch()
@@ -277,7 +277,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 except (Compacted, FutureRev, _OtherHistory):
                     is_outdated = True
                 except EtcdError as error:
-                    if not (stopping.is_set() or watcher.state.canceled):
+                    if not (stopping.is_set() or watcher.is_closed):
                         self._note(explain(error))
                         self._page_seconds = min(2 * self._page_seconds, PAGE_SECONDS_MAX)
                         await stopping.wait_for(RETRY_SECONDS)
@@ -289,48 +289,48 @@ class AsyncMirror(Mapping[str, KeyValue]):
     async def _take_changes(self, watcher: AsyncWatcher, stopping: AsyncFlag) -> EtcdError | None:
         """Follow one stream until the history is in doubt. Return the error if the cluster has ended the watch."""
         await watcher.start(CATCH_UP_SECONDS)
-        streams = watcher.state.streams
-        if not watcher.state.canceled:
+        is_connected = True
+        if not watcher.is_closed:
             await self._check_history()
         asked_at = self._current_at
-        goal: tuple[int, float] | None = (
-            None  # a revision that the mirror has yet to reach, and when the cluster had it
-        )
+        # A revision that the mirror has yet to reach, and when the cluster had it.
+        goal: tuple[int, float] | None = None
         progress = 0
-        while not stopping.is_set() and watcher.state.streams == streams:
+        while not stopping.is_set():
             if goal is not None and max(self.revision, progress) >= goal[0]:
                 self._current_at, goal = goal[1], None
             if monotonic() >= asked_at + PROBE_INTERVAL_SECONDS:
                 asked_at = monotonic()
-                if (newest := await self._probe(watcher, is_overdue=goal is not None)) is None:
+                if (newest := await self._probe(watcher, is_connected, is_overdue=goal is not None)) is None:
                     return None
                 goal = goal or (newest, asked_at)
                 if self.revision >= newest:
                     self._current_at, goal = asked_at, None
             try:
-                response = await read_watch(
-                    watcher, max(asked_at + PROBE_INTERVAL_SECONDS - monotonic(), ASK_SECONDS_FIRST)
+                update = await watcher.next_update(
+                    max(asked_at + PROBE_INTERVAL_SECONDS - monotonic(), ASK_SECONDS_FIRST)
                 )
             except TimeoutError:
                 continue
-            if response is None or (watcher.state.streams != streams and not response.canceled):
-                return None
-            if response.canceled:
-                return cancel_error(response)
-            progress = progress if response.events else response.header.revision
-            events = map(self._client.space.event, response.events)
+            if update.kind in (Output.RECONNECTED, Output.ENDED):
+                return update.error
+            if update.kind is Output.DISCONNECTED:
+                is_connected = False
+            elif update.kind is Output.PROGRESS:
+                progress = update.response.header.revision
+            events = map(self._client.space.event, update.response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 await self._take(list(changes), revision, stopping)
         return None
 
-    async def _probe(self, watcher: AsyncWatcher, *, is_overdue: bool) -> int | None:
+    async def _probe(self, watcher: AsyncWatcher, is_connected: bool, *, is_overdue: bool) -> int | None:
         """Return the cluster's revision, or None if it has gone back. Raise EtcdError if it does not answer."""
         known = self.revision
         request = range_request(self._client.space.prefix(self._prefix)[0], count_only=True)
         newest = (await self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
         if newest > known and is_overdue:  # etcd's gRPC proxy does not answer progress requests
             await self._skip_quiet_revisions(PROBE_SECONDS)
-        elif newest > known and watcher.state.is_open:
+        elif newest > known and is_connected:
             with suppress(EtcdError):  # the next read notices it
                 await watcher.request_progress()
         return newest if newest >= known else None

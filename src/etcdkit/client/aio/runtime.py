@@ -229,12 +229,6 @@ async def sleep(seconds: float) -> None:
     await asyncio.sleep(seconds)
 
 
-async def read_watch(watcher: AsyncWatcher, seconds: float | None) -> rpc.WatchResponse | None:
-    """Return the next response of a watch, None after its end. Raise TimeoutError if none comes in time."""
-    async with asyncio.timeout(seconds):
-        return await watcher.read()
-
-
 async def sync_file(file: BinaryIO) -> None:
     """Write a file to the disk, which may take seconds."""
     file.flush()

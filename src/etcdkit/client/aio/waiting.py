@@ -8,16 +8,18 @@ Rules
 
 from __future__ import annotations
 
+from collections import deque
 from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.aio.runtime import sleep
-from etcdkit.client.aio.watch import RETRY_SECONDS, AsyncWatch
-from etcdkit.client.core.failure import is_transient
+from etcdkit.client.core.failure import explain, is_transient
+from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.request import txn_request
 
 if TYPE_CHECKING:
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
 LOOK_SECONDS: Final = 0.5
 # However short the timeout is, a request gets so long: `acquire(blocking=False)` must be able to take a free lock.
 REQUEST_SECONDS_MIN: Final = 2.0
+RETRY_SECONDS: Final = 0.1
 HELD_TEXT: Final = "somebody else has held it all the time"
 
 
@@ -45,7 +48,8 @@ class AsyncWait:
         self._deadline = inf if timeout is None else monotonic() + timeout
         self._closings = client._closings
         self._has_waited = False
-        self._watch: AsyncWatch | None = None
+        self._watch: AsyncWatcher | None = None
+        self._events: deque[Event] = deque()
 
     def request_seconds(self, least: float = REQUEST_SECONDS_MIN) -> float | None:
         """Return the timeout of a request that begins now."""
@@ -70,8 +74,9 @@ class AsyncWait:
         self.close()
         self._check()
         request.start_revision = after.revision + 1
-        self._watch = AsyncWatch(self._client.open_watch(request), self._client.space, self._client, resumes=False)
-        self._watch._watcher.state.header = after
+        self._watch = self._client.open_watch(request)
+        self._watch.supervise(after)
+        self._events.clear()
         self._has_waited = True
 
     async def next_change(self, until: float = inf) -> Event | None:
@@ -80,18 +85,23 @@ class AsyncWait:
         assert watch is not None
         until = min(until, self._deadline) if until < inf else inf  # a last read is better than a timeout
         try:
-            await watch._begin(self.request_seconds(LOOK_SECONDS))
+            await watch.start(self.request_seconds(LOOK_SECONDS))
             while monotonic() < until:
                 self._check()
+                if self._events:
+                    return self._events.popleft()
                 seconds = min(until - monotonic(), self._deadline - monotonic(), LOOK_SECONDS if self._lease else inf)
                 try:
-                    return await watch.read(None if seconds == inf else max(seconds, 0.0))
+                    update = await watch.next_update(None if seconds == inf else max(seconds, 0.0))
                 except TimeoutError:
                     continue
+                if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
+                    raise update.error or Closed
+                self._events.extend(map(self._client.space.event, update.response.events))
         except Compacted:
             pass
         except EtcdError as error:
-            await self._outlast(error)
+            await self._outlast(explain(error))
         return None
 
     def close(self) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import MEMBER_FAULTS, classify
@@ -17,8 +17,8 @@ from etcdkit.client.rpc.log import log_retry
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
-    from etcdkit.client.rpc.aio_pool import AsyncConnection
+    from etcdkit.client.rpc.aio_pool import AsyncConnection, AsyncPool
+    from etcdkit.client.rpc.health import Health
     from etcdkit.transport.grpc.channel import ClientCall
 
 # How long one call is waited for before the next one gets its turn.
@@ -27,12 +27,19 @@ TURN_SECONDS: Final = 0.02
 PAUSE_SECONDS: Final = 0.1
 
 
+class Members(Protocol):
+    pool: AsyncPool
+    health: Health
+
+    def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None: ...
+
+
 class AsyncHedgedRead:
     """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
 
     def __init__(
         self,
-        client: AsyncRpcClient,
+        client: Members,
         path: bytes,
         body: bytes,
         metadata: Metadata,

@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import AsyncGenerator, Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 from weakref import WeakSet
 
 from etcdkit.base.errors import EtcdError
@@ -17,9 +17,12 @@ from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.channel import Channel, ClientStream
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
     from etcdkit.client.rpc.endpoint import Endpoint
     from etcdkit.client.rpc.health import Health
+
+
+class Closable(Protocol):
+    def close(self) -> None: ...
 
 
 class AsyncConnection:
@@ -61,7 +64,7 @@ class AsyncPool:
         self._health = health
         self._dialing = dialing
         self._connections: list[AsyncConnection | None] = [None] * len(health.endpoints)
-        self._watchers: WeakSet[AsyncWatcher] = WeakSet()
+        self._watchers: WeakSet[Closable] = WeakSet()
         self._finalizer: AsyncGenerator[None, None] | None = None
         self.authenticating = asyncio.Lock()
 
@@ -100,7 +103,7 @@ class AsyncPool:
         async with asyncio.timeout(seconds):
             return await stream.read()
 
-    def add_watcher(self, watcher: AsyncWatcher) -> None:
+    def add_watcher(self, watcher: Closable) -> None:
         """The watch ends with `close`; otherwise its reader would connect again."""
         self._watchers.add(watcher)
 

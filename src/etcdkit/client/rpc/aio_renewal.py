@@ -6,13 +6,14 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
-from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError
-from etcdkit.client.core.failure import timeout_error
-from etcdkit.client.rpc import errors, method, retry
+from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.core.attempts import KEEP_ALIVE, KEEP_ALIVES_PER_TTL, Attempts
+from etcdkit.client.core.failure import Failure, classify, timeout_error
+from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
+    from etcdkit.client.rpc.aio_caller import AsyncCaller
     from etcdkit.transport.grpc.channel import ClientStream
 
 # A member gets at least so long for its answer before another one is asked.
@@ -24,7 +25,7 @@ LEFT_SECONDS_DEFAULT: Final = 5.0
 class AsyncRenewal:
     """Keeps one stream between renewals, and opens another one if it is lost or silent."""
 
-    def __init__(self, client: AsyncRpcClient, lease_id: int) -> None:
+    def __init__(self, client: AsyncCaller, lease_id: int) -> None:
         self._client = client
         self._request = rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
         self._stream: ClientStream | None = None
@@ -38,29 +39,22 @@ class AsyncRenewal:
         patience = max(left / endpoints, PATIENCE_SECONDS_MIN) if endpoints > 1 else inf
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
         limit = self._client.patience_seconds if endpoints > 1 else inf
-        refusals = 0
+        attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
         while True:
             try:
                 answer = await self._attempt(deadline, min(patience, limit))
             except EtcdError as error:
                 lost = self._stream
                 self.close()
-                refusals += retry.is_stale_token(error)
-                if not retry.may_renew_again(error, failures=refusals, endpoints=endpoints):
-                    raise errors.client_error(error) from None
-                self._client.note_lost(lost, method.LEASE_KEEP_ALIVE_PATH, error)
-                if error.code == DEADLINE_EXCEEDED:
+                pause = self._client.retry(attempts, lost, method.LEASE_KEEP_ALIVE_PATH, error)
+                await self._client.pool.pause(min(pause, left / 10), deadline)
+                if classify(error) is Failure.TIMED_OUT:
                     limit *= 2
-                elif not retry.is_stale_token(error):
-                    await self._client.pool.pause(min(retry.KEEP_ALIVE_PAUSE_SECONDS, left / 10), deadline)
-                if deadline is not None and monotonic() >= deadline:
-                    late = timeout_error()
-                    raise errors.with_reason(late, error.reason or error.text) from None
             except BaseException:
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:
-                self._left_seconds = answer.TTL - answer.TTL / retry.KEEP_ALIVES_PER_TTL
+                self._left_seconds = answer.TTL - answer.TTL / KEEP_ALIVES_PER_TTL
                 return answer
 
     def close(self) -> None:

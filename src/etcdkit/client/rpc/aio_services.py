@@ -11,20 +11,21 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.base.errors import LeaseNotFound
-from etcdkit.client.rpc import method, retry
+from etcdkit.client.core import attempts
+from etcdkit.client.rpc import method
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.aio_renewal import AsyncRenewal
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio import AsyncRpcClient
+    from etcdkit.client.rpc.aio_caller import AsyncCaller
 
 
 class Kv:
     """Keys and values."""
 
-    def __init__(self, client: AsyncRpcClient) -> None:
+    def __init__(self, client: AsyncCaller) -> None:
         self._client = client
 
     async def get(self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
@@ -79,7 +80,7 @@ class Kv:
 class Leases:
     """Leases: when a lease expires or is revoked, its keys are deleted."""
 
-    def __init__(self, client: AsyncRpcClient) -> None:
+    def __init__(self, client: AsyncCaller) -> None:
         self._client = client
 
     async def grant(
@@ -122,13 +123,13 @@ class Leases:
         with self.renewal(lease_id) as renewal:
             while (answer := await renewal.renew(None)).TTL > 0:
                 yield answer
-                await self._client.pool.pause(answer.TTL / retry.KEEP_ALIVES_PER_TTL)
+                await self._client.pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
 
 
 class Cluster:
     """The members of the cluster."""
 
-    def __init__(self, client: AsyncRpcClient) -> None:
+    def __init__(self, client: AsyncCaller) -> None:
         self._client = client
 
     async def member_list(
@@ -162,7 +163,7 @@ class Cluster:
 class Maintenance:
     """Requests to one member: the next endpoint in turn. To select a member, use a client with only its endpoint."""
 
-    def __init__(self, client: AsyncRpcClient) -> None:
+    def __init__(self, client: AsyncCaller) -> None:
         self._client = client
 
     async def status(self, *, timeout: float | None = USE_DEFAULT) -> rpc.StatusResponse:
@@ -219,7 +220,7 @@ class Maintenance:
 class Auth:
     """Users, roles and authentication. The client itself authenticates if it was given a user."""
 
-    def __init__(self, client: AsyncRpcClient) -> None:
+    def __init__(self, client: AsyncCaller) -> None:
         self._client = client
 
     async def authenticate(

@@ -1,375 +1,43 @@
 # Generated from client/rpc/aio.py by tools/generate_sync_client.py. Do not edit.
-"""The thin client: sends each call to one of the endpoints, and repeats it if that is safe.
-
-    call > round robin over the endpoints: the next one, or if that is not connected the first that is (`pool`)
-         > if it fails, `retry` decides whether to repeat it on another endpoint
-         > if a read is slow, another endpoint is asked, too (`hedging`)
-
-Rules
-  * The synchronous client belongs to one thread; only `interrupt` is for others. The asynchronous one belongs to one
-    event loop, whose tasks may use it at the same time.
-  * The first call connects. If all endpoints fail, the client waits, longer each time, until the call's deadline (for
-    ever if it has none, as etcd's client does).
-  * With a user, the first call authenticates; an expired token is renewed once per call.
-  * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
-    timeout, such as a watch, waits for it for ever.
-  * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
-"""
+"""The thin client: the services and watches, above the calls and streams of its base class."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
-from math import inf
-from random import random
-from time import monotonic
-from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Self
 
-from google.protobuf.message import Message
-
-from etcdkit.base.errors import DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError, RequestTooManyRequests
-from etcdkit.base.version import VERSION
-from etcdkit.client.rpc import errors, method, retry
-from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
-from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.client.rpc.health import Health
-from etcdkit.client.rpc.log import log_retry
+from etcdkit.client.rpc.caller import Caller
+from etcdkit.client.rpc.caller import Login as Login
 from etcdkit.client.rpc.method import USE_DEFAULT as USE_DEFAULT
-from etcdkit.client.rpc.method import Answer, Method
-from etcdkit.client.rpc.pool import Connection as Connection
-from etcdkit.client.rpc.pool import Pool
 from etcdkit.client.rpc.services import Auth, Cluster, Kv, Leases, Maintenance
-from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.transport.grpc.client_call import unary_result
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
 if TYPE_CHECKING:
-    import ssl
-
     from etcdkit.client.rpc.watch import Watcher
-    from etcdkit.transport.grpc.blocking import BlockingStream
-    from etcdkit.transport.grpc.keepalive import Keepalive
-
-COMMAND_SECONDS_DEFAULT: Final = 5.0
-# A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
-LOGIN_PATIENCE_FACTOR: Final = 2
-# After a restore, Go's etcd lets each call wait until its log has reached the index in the token, maybe for ever. So a
-# token is replaced after an outage of all members, and by a call that finds all its connections lost. If no call has
-# been answered for so long, it is also replaced after a timeout, and by a call that makes a first connection.
-UNANSWERED_SECONDS: Final = 10.0
-
-Report = Callable[[int, EtcdError], None]
-_VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
 
 
-def call_metadata(token: bytes) -> list[tuple[bytes, bytes]]:
-    """Return the header fields of every call."""
-    return [_VERSION_FIELD, (b"token", token)] if token else [_VERSION_FIELD]
-
-
-def stream_metadata(token: bytes, *, needs_leader: bool) -> list[tuple[bytes, bytes]]:
-    """Return the header fields of a streaming call; `needs_leader` makes the server end it if the leader is lost."""
-    fields = call_metadata(token)
-    return [*fields, (b"hasleader", b"true")] if needs_leader else fields
-
-
-class Login:
-    """The token of one client. None: not authenticated yet. b"": authentication is off, or no user was given."""
-
-    def __init__(self, token: bytes | None) -> None:
-        self.token = token
-        self.answered_at = monotonic()  # of the last call that a member has answered
-
-    @property
-    def is_unanswered(self) -> bool:
-        return monotonic() > self.answered_at + UNANSWERED_SECONDS
-
-    def renew(self, client: RpcClient, deadline: float | None) -> None:
-        """Get a token. Raise EtcdError."""
-        with client.pool.authenticating:
-            if self.token is None:
-                client.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
-
-
-class RpcClient:
+class RpcClient(Caller):
     """A connection to one cluster, through one or more of its members."""
 
-    def __init__(
-        self,
-        endpoints: Sequence[str] = ("127.0.0.1:2379",),
-        *,
-        dial_timeout: float = DIAL_SECONDS_DEFAULT,
-        command_timeout: float | None = COMMAND_SECONDS_DEFAULT,
-        ssl_context: ssl.SSLContext | None = None,
-        server_name: str = "",
-        keepalive: Keepalive | None = None,
-        user: bytes = b"",
-        password: bytes = b"",
-        report: Report | None = None,
-        request_bytes_max: int | None = None,
-        response_bytes_max: int | None = None,
-        token: bytes = b"",
-        login: Login | None = None,
-        patience_seconds: float = inf,
-    ) -> None:
-        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
-        `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user.
-        `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
-        sent to another member."""
-        self.endpoints = [Endpoint(text) for text in endpoints]
-        self.health = Health(self.endpoints)
-        dialing = Dialing(
-            dial_timeout,
-            ssl_context=ssl_context,
-            server_name=server_name,
-            keepalive=keepalive,
-            response_bytes_max=response_bytes_max,
-        )
-        self.pool = Pool(self.health, dialing)
-        self._command_timeout = command_timeout
-        self._request_bytes_max = request_bytes_max
-        self._user = user
-        self.has_user = bool(user)
-        self._password = password
-        self._report = report
-        self.patience_seconds = patience_seconds
-        self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
-        self._login = (login or Login(None)) if user else Login(token)
-        self._was_connected = False
-        self._streams: WeakKeyDictionary[BlockingStream, tuple[Connection, bytes]] = WeakKeyDictionary()
+    kv: Kv
+    lease: Leases
+    cluster: Cluster
+    maintenance: Maintenance
+    auth: Auth
+
+    def _add_services(self) -> None:
         self.kv = Kv(self)
         self.lease = Leases(self)
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
 
-    def watch(self, request: rpc.WatchCreateRequest) -> Watcher:
+    def watch(self, request: WatchCreateRequest) -> Watcher:
         """Watch a range; build the request with `etcdkit.client.rpc.request.watch_request`."""
         from etcdkit.client.rpc.watch import Watcher
 
-        watcher = Watcher(self, request)
-        self.pool.add_watcher(watcher)
-        return watcher
+        return Watcher(self, request)
 
     @property
-    def rpc(self) -> RpcClient:
+    def rpc(self) -> Self:
         """Itself, as the `Client` above has it: a lease takes either of them."""
         return self
-
-    def call(self, target: Method[Answer], request: Message, timeout: float | None = USE_DEFAULT) -> Answer:
-        """Make one unary call, and repeat it if that is safe. `timeout` in seconds covers all attempts."""
-        deadline = self.deadline(timeout)
-        body = request.SerializeToString()
-        attempts = 0
-        renewed = False
-        is_unsent = True
-        limited_until = monotonic() + self.limited_seconds if self.limited_seconds else 0.0
-        while True:
-            try:
-                return target.answer.FromString(self._attempt(target, body, deadline))
-            except EtcdError as error:
-                if error.text == RequestTooManyRequests.text and monotonic() < limited_until:
-                    self.pool.pause(retry.LIMITED_PAUSE_SECONDS, None)
-                    deadline = self.deadline(timeout)
-                    continue
-                self.tell(attempts, error)
-                attempts += 1
-                is_unsent = is_unsent and retry.had_no_effect(error)
-                may_retry = self._may_retry(error, target.repeatable, attempts, deadline)
-                if self._user and target is not method.AUTH_AUTHENTICATE and retry.is_stale_token(error):
-                    may_retry = may_retry or not renewed
-                    renewed = True
-                if not may_retry:
-                    final = errors.client_error(error)
-                    final.is_unsent = is_unsent
-                    raise final from None
-                log_retry(target.path, error)
-                seconds = retry.pause_seconds(attempts=attempts, endpoints=len(self.endpoints), chance=random())
-                self.pool.pause(seconds, deadline)
-
-    def open_stream(
-        self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True, renews_token: bool = True
-    ) -> BlockingStream:
-        """Start a streaming call on the next endpoint; raises the gRPC status unchanged.
-
-        Streams that are started at the same time share a new token. A caller that does without `renews_token` must pass
-        a refusal to `note_lost`, and open another stream.
-        """
-        if self._user and renews_token:
-            self._login.token = None
-        connection, token = self._prepare(deadline)
-        stream = connection.channel.stream(path, stream_metadata(token, needs_leader=needs_leader))
-        self._streams[stream] = connection, token
-        return stream
-
-    def connection_of(self, stream: BlockingStream) -> Connection:
-        return self._streams[stream][0]
-
-    def read_stream(
-        self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
-    ) -> Generator[bytes, None]:
-        """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
-        until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
-        attempts = refusals = 0
-        while True:
-            stream = None
-            has_begun = False
-            try:
-                stream = self.open_stream(path, deadline, needs_leader=needs_leader)
-                stream.write(request.SerializeToString())
-                if path != method.WATCH_PATH:  # etcd's gRPC proxy ends a watch with its requests
-                    stream.finish_writing()
-                while (message := stream.read()) is not None:
-                    has_begun = True
-                    yield message
-                return
-            except EtcdError as error:
-                if self._user and retry.is_stale_token(error):  # Go's members may not know a new token yet
-                    refusals += 1
-                    may_retry = refusals < retry.TOKENS_MAX
-                else:
-                    attempts += 1
-                    may_retry = attempts < len(self.endpoints) and self._may_retry(error, True, attempts, deadline)
-                if has_begun or not may_retry:
-                    raise errors.client_error(error) from None
-                self.note_lost(stream, path, error)
-            finally:
-                if stream is not None:
-                    stream.cancel()
-
-    def authenticate(self, timeout: float | None = USE_DEFAULT) -> None:
-        """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
-        request = rpc.AuthenticateRequest(name=self._user, password=self._password)
-        try:
-            self._login.token = (self.call(method.AUTH_AUTHENTICATE, request, timeout)).token
-        except AuthNotEnabled:
-            self._login.token = b""
-
-    def borrow_token(self, other: RpcClient) -> None:
-        """Begin with the token of another client of the same cluster: a learner serves no login."""
-        self._login.token = other._login.token
-
-    def close(self) -> None:
-        """Close all connections."""
-        self.pool.close()
-
-    def interrupt(self) -> None:
-        """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
-        self.pool.interrupt()
-
-    def __enter__(self) -> RpcClient:
-        return self
-
-    def __exit__(self, *exc_info: object) -> None:
-        self.close()
-
-    def deadline(self, timeout: float | None) -> float | None:
-        """Return the deadline of a call that starts now, or None."""
-        seconds = self._command_timeout if timeout == USE_DEFAULT else timeout
-        return None if seconds is None else monotonic() + seconds
-
-    def tell(self, attempts: int, error: EtcdError) -> None:
-        if self._report is not None:
-            self._report(attempts, error)
-
-    def note_failure(self, connection: Connection, error: EtcdError) -> None:
-        """Give the error of a call its reason, and avoid the member if the fault is its own."""
-        errors.with_reason(error, errors.call_reason(error, connection.endpoint.shown))
-        if retry.is_fault_of_member(error):
-            self.health.note_failure(connection.place, error)
-        if error.code == DEADLINE_EXCEEDED:
-            connection.doubt()
-
-    def note_lost(self, stream: BlockingStream | None, path: bytes, error: EtcdError) -> None:
-        """A stream has failed, or could not be opened, and another one follows."""
-        if stream is not None:
-            connection, token = self._streams[stream]
-            self.note_failure(connection, error)
-            self._doubt_token(token, error)
-        log_retry(path, error)
-
-    def note_answer(self) -> None:
-        self._login.answered_at = monotonic()
-
-    def _doubt_token(self, token: bytes, error: EtcdError) -> None:
-        """Forget a token that was refused, unless another caller has replaced it already."""
-        is_suspect = error.code == DEADLINE_EXCEEDED and self._login.is_unanswered
-        if self._user and token == self._login.token and (is_suspect or retry.is_stale_token(error)):
-            self._login.token = None
-
-    def _may_retry(self, error: EtcdError, repeatable: bool, attempts: int, deadline: float | None) -> bool:
-        left = inf if deadline is None else deadline - monotonic()
-        endpoints = len(self.health.endpoints)
-        return retry.may_retry(error, repeatable=repeatable, attempts=attempts, endpoints=endpoints, seconds_left=left)
-
-    def _attempt(self, target: Method[Answer], body: bytes, deadline: float | None) -> bytes:
-        if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
-            text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
-            raise EtcdError(text, RESOURCE_EXHAUSTED)
-        is_login = target is method.AUTH_AUTHENTICATE
-        try:
-            connection, token = (self.connected(deadline), b"") if is_login else self._prepare(deadline, is_call=True)
-        except EtcdError as error:
-            error.is_unsent = True
-            raise
-        metadata = call_metadata(token)
-        remaining = None if deadline is None else deadline - monotonic()
-        patience = inf
-        if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
-            most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
-            patience = most if remaining is None else min(most, remaining / endpoints)
-        try:
-            if patience == inf:
-                answer: bytes | None = connection.channel.unary(target.path, body, remaining, metadata)
-            else:
-                call = connection.channel.begin(target.path, body, deadline, metadata)
-                answer = unary_result(call.stream) if call.wait(monotonic() + patience) else None
-        except EtcdError as error:
-            self.note_failure(connection, error)
-            self._doubt_token(token, error)
-            raise
-        if answer is None:
-            from etcdkit.client.rpc.hedging import HedgedRead
-
-            read = HedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
-            try:
-                answer = read.finish(connection, call)
-            except EtcdError as error:
-                self._doubt_token(token, error)
-                raise
-        else:
-            self.health.note_success(connection.place)
-        self._login.answered_at = monotonic()
-        return answer
-
-    def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[Connection, bytes]:
-        """Return the connection and the token for one attempt."""
-        while True:
-            if self._login.token is None:
-                self._login.renew(self, deadline)
-            connection = self.connected(deadline, is_call=is_call)
-            if (token := self._login.token) is not None:
-                return connection, token
-
-    def connected(self, deadline: float | None, *, is_call: bool = False) -> Connection:
-        """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
-        last_error: EtcdError | None = None
-        rounds, token = 0, self._login.token
-        while deadline is None or monotonic() < deadline:
-            at = self.health.next()
-            ready = self.pool.find_ready(at)
-            if ready is not None:
-                return ready
-            # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
-            is_suspect = is_call and (self._was_connected or self._login.is_unanswered)
-            is_suspect = is_suspect and not any(map(self.pool.find_ready, range(len(self.health.endpoints))))
-            found = self.pool.dial(at, deadline)
-            if isinstance(found, Connection):
-                self.health.note_connected(found.place)
-                self._was_connected = True
-                if (rounds or is_suspect) and self._user and token and token == self._login.token:
-                    self._login.token = None  # see UNANSWERED_SECONDS
-                return found
-            last_error = found or last_error
-            self.pool.pause(retry.reconnect_seconds(rounds), deadline)
-            rounds += 1
-        raise errors.wait_error(last_error, self.endpoints)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import MEMBER_FAULTS, classify
@@ -18,8 +18,8 @@ from etcdkit.client.rpc.log import log_retry
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
-    from etcdkit.client.rpc.pool import Connection
+    from etcdkit.client.rpc.health import Health
+    from etcdkit.client.rpc.pool import Connection, Pool
     from etcdkit.transport.grpc.blocking import BlockingCall
 
 # How long one call is waited for before the next one gets its turn.
@@ -28,12 +28,19 @@ TURN_SECONDS: Final = 0.02
 PAUSE_SECONDS: Final = 0.1
 
 
+class Members(Protocol):
+    pool: Pool
+    health: Health
+
+    def note_failure(self, connection: Connection, error: EtcdError) -> None: ...
+
+
 class HedgedRead:
     """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
 
     def __init__(
         self,
-        client: RpcClient,
+        client: Members,
         path: bytes,
         body: bytes,
         metadata: Metadata,

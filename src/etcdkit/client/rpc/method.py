@@ -1,6 +1,6 @@
 """The unary methods of the v3 API with their response types.
 
-`pb.rpc_table` says which are repeated after a failure (see `retry`), and which are hedged (see `hedging`).
+`pb.rpc_table` says which are repeated after a failure (see `core.attempts`), and which are hedged (see `hedging`).
 """
 
 from __future__ import annotations
@@ -10,18 +10,22 @@ from typing import Final, Generic, TypeVar
 from google.protobuf.message import Message
 
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.pb.rpc_table import HEDGE, ONCE, RPC_BY_NAME
+from etcdkit.pb.rpc_table import HEDGE, ONCE, READ, RPC_BY_NAME
 
 Answer = TypeVar("Answer", bound=Message)
 
 # The default for timeouts: the client's own timeout (None means: wait for ever).
 USE_DEFAULT: Final = -1.0
+# The writes that go through the log at any member. Changes of members check the quorum themselves.
+_PROPOSALS: Final = {
+    spec.path for spec in RPC_BY_NAME.values() if spec.effect != READ and spec.service in ("KV", "Lease", "Auth")
+}
 
 
 class Method(Generic[Answer]):
     """One unary method."""
 
-    __slots__ = ("path", "answer", "repeatable", "is_hedged")
+    __slots__ = ("path", "answer", "repeatable", "is_hedged", "needs_leader")
 
     def __init__(self, path: bytes, answer: type[Answer], *, repeatable: bool, is_hedged: bool = False) -> None:
         assert repeatable or not is_hedged
@@ -29,6 +33,7 @@ class Method(Generic[Answer]):
         self.answer = answer
         self.repeatable = repeatable
         self.is_hedged = is_hedged
+        self.needs_leader = path in _PROPOSALS
 
 
 def method_of(name: str, answer: type[Answer]) -> Method[Answer]:
@@ -42,6 +47,7 @@ KV_DELETE_RANGE: Final = method_of("KV/DeleteRange", rpc.DeleteRangeResponse)
 KV_TXN: Final = method_of("KV/Txn", rpc.TxnResponse)
 # A transaction that only reads; the caller must check that.
 KV_TXN_READ: Final = Method(KV_TXN.path, rpc.TxnResponse, repeatable=True, is_hedged=True)
+KV_TXN_READ.needs_leader = False
 KV_COMPACT: Final = method_of("KV/Compact", rpc.CompactionResponse)
 
 LEASE_GRANT: Final = method_of("Lease/LeaseGrant", rpc.LeaseGrantResponse)

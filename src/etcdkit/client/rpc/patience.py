@@ -8,8 +8,8 @@ from time import monotonic
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.attempts import LIMITED_PAUSE_SECONDS
 from etcdkit.client.core.failure import Failure, classify
-from etcdkit.client.rpc.retry import LIMITED_PAUSE_SECONDS
 
 Result = TypeVar("Result")
 

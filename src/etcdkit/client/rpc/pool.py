@@ -18,7 +18,6 @@ from etcdkit.transport.grpc.race import Attempt, Race
 if TYPE_CHECKING:
     from etcdkit.client.rpc.endpoint import Endpoint
     from etcdkit.client.rpc.health import Health
-    from etcdkit.client.rpc.watch import Watcher
 
 # A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
 IDLE_SECONDS: Final = 0.05
@@ -123,9 +122,6 @@ class Pool:
     def read(stream: BlockingStream, seconds: float | None) -> bytes | None:
         """Return the next message of a stream. Raise TimeoutError if none comes in time."""
         return stream.read(seconds)
-
-    def add_watcher(self, watcher: Watcher) -> None:
-        """Nothing to do: no watch is being read while its thread closes the pool."""
 
     def close(self) -> None:
         for connection in self._connections:

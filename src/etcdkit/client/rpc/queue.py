@@ -28,10 +28,10 @@ from typing import Final, Protocol
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import UNKNOWN, EtcdError
+from etcdkit.client.core.watch import cancel_text
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
-from etcdkit.client.rpc.watch_state import cancel_text
 from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 

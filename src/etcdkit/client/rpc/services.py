@@ -12,20 +12,21 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.base.errors import LeaseNotFound
-from etcdkit.client.rpc import method, retry
+from etcdkit.client.core import attempts
+from etcdkit.client.rpc import method
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.renewal import Renewal
 from etcdkit.pb import rpc_pb2 as rpc
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
+    from etcdkit.client.rpc.caller import Caller
 
 
 class Kv:
     """Keys and values."""
 
-    def __init__(self, client: RpcClient) -> None:
+    def __init__(self, client: Caller) -> None:
         self._client = client
 
     def get(self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
@@ -78,7 +79,7 @@ class Kv:
 class Leases:
     """Leases: when a lease expires or is revoked, its keys are deleted."""
 
-    def __init__(self, client: RpcClient) -> None:
+    def __init__(self, client: Caller) -> None:
         self._client = client
 
     def grant(self, ttl: int, lease_id: int = 0, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseGrantResponse:
@@ -119,13 +120,13 @@ class Leases:
         with self.renewal(lease_id) as renewal:
             while (answer := renewal.renew(None)).TTL > 0:
                 yield answer
-                self._client.pool.pause(answer.TTL / retry.KEEP_ALIVES_PER_TTL)
+                self._client.pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
 
 
 class Cluster:
     """The members of the cluster."""
 
-    def __init__(self, client: RpcClient) -> None:
+    def __init__(self, client: Caller) -> None:
         self._client = client
 
     def member_list(self, *, linearizable: bool = True, timeout: float | None = USE_DEFAULT) -> rpc.MemberListResponse:
@@ -157,7 +158,7 @@ class Cluster:
 class Maintenance:
     """Requests to one member: the next endpoint in turn. To select a member, use a client with only its endpoint."""
 
-    def __init__(self, client: RpcClient) -> None:
+    def __init__(self, client: Caller) -> None:
         self._client = client
 
     def status(self, *, timeout: float | None = USE_DEFAULT) -> rpc.StatusResponse:
@@ -212,7 +213,7 @@ class Maintenance:
 class Auth:
     """Users, roles and authentication. The client itself authenticates if it was given a user."""
 
-    def __init__(self, client: RpcClient) -> None:
+    def __init__(self, client: Caller) -> None:
         self._client = client
 
     def authenticate(

@@ -15,14 +15,15 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
+from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
-from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
-from etcdkit.client.sync.runtime import Background, Flag, read_watch
+from etcdkit.client.sync.runtime import Background, Flag
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
@@ -134,19 +135,21 @@ class Hold(ABC):
                 self.lost.set()  # the event loop ends before the hold
 
     def _wait_deleted(self, stopping: Flag) -> bool:
-        """Return True when the key is deleted or counts no longer; False if the watch has ended before."""
+        """Return True when the key is deleted or counts no longer; False if it must be read again."""
         self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
-        self._watcher.state.supervise(resumes=False)  # after a lost stream the cluster may have another history
+        self._watcher.supervise()
         try:
             # The read follows the start of the stream. Before it, a restore could come between the two.
             self._watcher.start(attempt_seconds(self._lease.ttl))
             if not (stopping.is_set() or self._check_key()):
                 return True
-            while not stopping.is_set() and (response := read_watch(self._watcher, None)) is not None:
+            while not stopping.is_set():
+                update = self._watcher.next_update()
+                if update.kind in (Output.RECONNECTED, Output.ENDED):
+                    break
                 # A member that lags may also show the deletion of an earlier key of that name.
-                is_deleted = any(event.kv.mod_revision > self._revision for event in response.events)
-                if is_deleted or response.canceled:
-                    return is_deleted
+                if any(event.kv.mod_revision > self._revision for event in update.response.events):
+                    return True
             return False
         finally:
             self._watcher.close()

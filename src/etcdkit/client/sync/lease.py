@@ -9,11 +9,11 @@ from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import is_transient
 from etcdkit.client.log import LOG
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.retry import KEEP_ALIVES_PER_TTL
 from etcdkit.client.space import to_number
 from etcdkit.client.sync.runtime import Background, Flag, detach, shielded, sleep
 from etcdkit.client.writes import GRANT, REVOKE

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import with_reason
-from etcdkit.client.rpc.client import Login
+from etcdkit.client.rpc.caller import Login
 from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
 
 if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
+    from etcdkit.client.rpc.caller import Caller
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0
@@ -40,7 +40,7 @@ class SharedLogin(Login):
         self._seconds = None if timeout is None else max(timeout, LOGIN_SECONDS)
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
-    def renew(self, client: RpcClient, deadline: float | None) -> None:
+    def renew(self, client: Caller, deadline: float | None) -> None:
         client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt()
         attempt = self._attempts.setdefault(home, own)

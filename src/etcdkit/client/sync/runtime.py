@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.watch import Update
 from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.watch import Watcher
 
@@ -75,10 +76,10 @@ class OwnWatcher(Watcher):
         finally:
             self._end_turn()
 
-    def read(self, timeout: float | None = None) -> rpc.WatchResponse | None:
+    def next_update(self, timeout: float | None = None) -> Update:
         self._take_turn(timeout)
         try:
-            return super().read(timeout)
+            return super().next_update(timeout)
         finally:
             self._end_turn()
 
@@ -92,7 +93,7 @@ class OwnWatcher(Watcher):
     def close(self) -> None:
         """End the watch; a thread that reads it gets None. A forked process leaves that of its parent alone."""
         if self._pid == os.getpid():
-            self._state.canceled = True
+            self.state.close()
             self._client.interrupt()
             self._disconnect()
 
@@ -107,7 +108,7 @@ class OwnWatcher(Watcher):
 
     def _end_turn(self) -> None:
         self._turn.release()
-        if self._state.canceled:
+        if self.is_closed:
             self._disconnect()
 
     def _disconnect(self) -> None:
@@ -270,11 +271,6 @@ def detach(work: Callable[[], None]) -> None:
 
 def sleep(seconds: float) -> None:
     time.sleep(seconds)
-
-
-def read_watch(watcher: Watcher, seconds: float | None) -> rpc.WatchResponse | None:
-    """Return the next response of a watch, None after its end. Raise TimeoutError if none comes in time."""
-    return watcher.read(seconds)
 
 
 def sync_file(file: BinaryIO) -> None:

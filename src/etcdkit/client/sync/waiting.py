@@ -9,17 +9,19 @@ Rules
 
 from __future__ import annotations
 
+from collections import deque
 from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import Compacted, EtcdError
-from etcdkit.client.core.failure import is_transient
+from etcdkit.client.core.failure import explain, is_transient
+from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import txn_request
+from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.runtime import sleep
-from etcdkit.client.sync.watch import RETRY_SECONDS, Watch
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
 LOOK_SECONDS: Final = 0.5
 # However short the timeout is, a request gets so long: `acquire(blocking=False)` must be able to take a free lock.
 REQUEST_SECONDS_MIN: Final = 2.0
+RETRY_SECONDS: Final = 0.1
 HELD_TEXT: Final = "somebody else has held it all the time"
 
 
@@ -46,7 +49,8 @@ class Wait:
         self._deadline = inf if timeout is None else monotonic() + timeout
         self._closings = client._closings
         self._has_waited = False
-        self._watch: Watch | None = None
+        self._watch: Watcher | None = None
+        self._events: deque[Event] = deque()
 
     def request_seconds(self, least: float = REQUEST_SECONDS_MIN) -> float | None:
         """Return the timeout of a request that begins now."""
@@ -71,8 +75,9 @@ class Wait:
         self.close()
         self._check()
         request.start_revision = after.revision + 1
-        self._watch = Watch(self._client.open_watch(request), self._client.space, self._client, resumes=False)
-        self._watch._watcher.state.header = after
+        self._watch = self._client.open_watch(request)
+        self._watch.supervise(after)
+        self._events.clear()
         self._has_waited = True
 
     def next_change(self, until: float = inf) -> Event | None:
@@ -81,18 +86,23 @@ class Wait:
         assert watch is not None
         until = min(until, self._deadline) if until < inf else inf  # a last read is better than a timeout
         try:
-            watch._begin(self.request_seconds(LOOK_SECONDS))
+            watch.start(self.request_seconds(LOOK_SECONDS))
             while monotonic() < until:
                 self._check()
+                if self._events:
+                    return self._events.popleft()
                 seconds = min(until - monotonic(), self._deadline - monotonic(), LOOK_SECONDS if self._lease else inf)
                 try:
-                    return watch.read(None if seconds == inf else max(seconds, 0.0))
+                    update = watch.next_update(None if seconds == inf else max(seconds, 0.0))
                 except TimeoutError:
                     continue
+                if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
+                    raise update.error or Closed
+                self._events.extend(map(self._client.space.event, update.response.events))
         except Compacted:
             pass
         except EtcdError as error:
-            self._outlast(error)
+            self._outlast(explain(error))
         return None
 
     def close(self) -> None:

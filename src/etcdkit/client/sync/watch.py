@@ -5,17 +5,15 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.core.failure import explain, is_transient
+from etcdkit.client.core.failure import explain
+from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
-from etcdkit.client.errors import Closed, Restored
-from etcdkit.client.rpc import method
+from etcdkit.client.errors import Closed
 from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.request import ZERO_BYTE, range_request
-from etcdkit.client.rpc.watch_state import cancel_error, is_other_history
-from etcdkit.client.sync.runtime import Home, read_watch, sleep
+from etcdkit.client.sync.runtime import Home
 from etcdkit.client.sync.turns import Turns
 from etcdkit.client.values import Event
 
@@ -23,13 +21,6 @@ if TYPE_CHECKING:
     from etcdkit.client.rpc.watch import Watcher
     from etcdkit.client.space import Space
     from etcdkit.client.sync.client import Client
-    from etcdkit.pb import rpc_pb2 as rpc
-
-# With no time at all the connection would not be read, and `read(0)` would never find a change.
-READ_SECONDS_MIN: Final = 0.001
-# The least time for the read that tells a restored cluster from a member that is behind, and the pause after a failure.
-CHECK_SECONDS_MIN: Final = 1.0
-RETRY_SECONDS: Final = 0.1
 
 
 class Watch:
@@ -54,10 +45,10 @@ class Watch:
 
     def __init__(self, watcher: Watcher, space: Space, client: Client | None = None, *, resumes: bool = True) -> None:
         if client is not None:
-            watcher.state.supervise(resumes=resumes)
+            watcher.supervise()
         self._watcher = watcher
         self._space = space
-        self._client = client
+        self._resumes = resumes or client is None
         self._home = Home()
         self._turns = Turns()
         self._events: deque[Event] = deque()
@@ -66,11 +57,11 @@ class Watch:
         self._is_closed = False
         self._end: EtcdError | None = None  # why the cluster has ended it
         # Invariant: all changes up to it were read, so a watch with `since=revision + 1` misses none.
-        self.revision = max(watcher.state.next_revision - 1, 0)
+        self.revision = watcher.revision
 
     def __enter__(self) -> Watch:
         self._check_home()
-        if self._is_closed or (self._watcher.state.canceled and self._end is None):
+        if self._is_closed or (self._watcher.is_closed and self._end is None):
             raise Closed("the watch is closed: make a new one with client.watch(..., since=watch.revision + 1)")
         if self._is_entered:
             raise RuntimeError("the watch is in a block already: read it there, or make a new one with client.watch()")
@@ -126,47 +117,26 @@ class Watch:
         """Wait for the next response, and keep its changes."""
         if self._end is not None:
             raise self._end
-        if self._watcher.state.doubted is not None and not self._watcher.state.canceled:
-            return self._check_history(self._watcher.state.doubted, seconds)
         try:
-            response = read_watch(self._watcher, None if seconds is None else max(seconds, READ_SECONDS_MIN))
+            update = self._watcher.next_update(seconds)
         except TimeoutError:
             self._note_start()
             raise
         except EtcdError as error:
             raise explain(error) from None
-        if response is None:
-            raise Closed
-        if response.canceled:
-            self._end = cancel_error(response)
-            raise self._end
-        self._events.extend(map(self._space.event, response.events))
-        self._note_start()
-
-    def _check_history(self, known: rpc.ResponseHeader, seconds: float | None) -> None:
-        """End the watch if the cluster, and not only one member, is behind what the watch has seen."""
-        assert self._client is not None
-        request = range_request(self._watcher.state.key or ZERO_BYTE, count_only=True)
-        timeout = USE_DEFAULT if seconds is None else max(seconds, CHECK_SECONDS_MIN)
-        try:
-            header = (self._client.call(method.KV_RANGE, request, timeout=timeout)).header
-        except EtcdError as error:
-            if not (is_transient(error) and self._watcher.state.resumes):
-                raise
-            if seconds == 0:
-                raise TimeoutError(error.text) from None
-            return sleep(RETRY_SECONDS)
-        self._watcher.state.doubted = None
-        if is_other_history(header, known):
+        if update.kind is Output.ENDED:
+            self._end = update.error
             self._watcher.close()
-            self._end = restored = Restored()
-            restored.revision = header.revision
-            raise restored
+            raise self._end or Closed
+        if update.error is not None and not self._resumes:
+            raise explain(update.error)
+        self._events.extend(map(self._space.event, update.response.events))
+        self._note_start()
 
     def _note_start(self) -> None:
         """A watch "from now" learns from the cluster which revision that is, and a quiet one how far it has come."""
         if not self._events:
-            self.revision = max(self._watcher.state.next_revision - 1, self.revision)
+            self.revision = max(self._watcher.revision, self.revision)
 
     def _check_home(self) -> None:
         if self._home.is_forked:
@@ -174,12 +144,12 @@ class Watch:
         if not self._home.is_here:
             raise RuntimeError("the watch belongs to another event loop: make a new one with client.watch()")
 
-    def _begin(self, timeout: float | None = USE_DEFAULT) -> None:
+    def _begin(self) -> None:
         """Wait until the cluster watches. Raise Unreachable if that takes longer than the timeout."""
         if self._has_begun:
             return
         try:
-            self._watcher.start(timeout)
+            self._watcher.start(USE_DEFAULT)
         except EtcdError as error:
             raise explain(error) from None
         self._has_begun = True

@@ -14,9 +14,9 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import OUT_OF_RANGE, Compacted, EtcdError
+from etcdkit.client.core.attempts import LIMITED_SECONDS_MAX
 from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request
-from etcdkit.client.rpc.retry import LIMITED_SECONDS_MAX
 from etcdkit.client.usage.tally import UsageRow, UsageTally
 from etcdkit.pb import rpc_pb2 as rpc
 

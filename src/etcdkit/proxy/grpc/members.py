@@ -22,8 +22,8 @@ from etcdkit.base import system
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, UNAVAILABLE, EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
-from etcdkit.client.rpc import retry
-from etcdkit.client.rpc.aio import AsyncConnection
+from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
+from etcdkit.client.rpc.aio_pool import AsyncConnection
 from etcdkit.client.rpc.dialing import Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.grpc.call import Call
@@ -126,7 +126,9 @@ class MemberChannels:
     ) -> bytes:
         """Make one call; return the response message. `deadline` is a loop time. Raise EtcdError."""
         _check_size("trying to send", message, self._limits.request_bytes_max)
-        attempts = 0
+        count = len(self._members)
+        # With no time left, timeouts and rate limits are not retried: that is for the proxy's client to decide.
+        attempts = Attempts(READ if is_repeatable else WRITE, count, 0.0, can_log_in=False, limit=count + 1)
         while True:
             member = await self._wait_member()
             seconds = None if deadline is None else deadline - monotonic()
@@ -135,14 +137,10 @@ class MemberChannels:
                 _check_size("grpc: received", answer, self._limits.answer_bytes_max)
                 return answer
             except EtcdError as error:
-                attempts += 1
-                if attempts > len(self._members) or not retry.may_retry(
-                    error, repeatable=is_repeatable, attempts=attempts
-                ):
+                pause = attempts.after(error, monotonic(), random())
+                if isinstance(pause, EtcdError):
                     raise
-                await asyncio.sleep(
-                    retry.pause_seconds(attempts=attempts, endpoints=len(self._members), chance=random())
-                )
+                await asyncio.sleep(pause)
 
     async def open_stream(self, path: bytes, metadata: Metadata = ()) -> ClientStream:
         """Start a streaming call. Raise EtcdError if no member can be reached."""
@@ -185,7 +183,7 @@ class MemberChannels:
         rounds = 0
         text = member.connection.endpoint.text
         while self._members.get(text) is member:
-            await asyncio.sleep(retry.reconnect_seconds(rounds))
+            await asyncio.sleep(reconnect_seconds(rounds))
             rounds += 1
             try:
                 await member.connect()

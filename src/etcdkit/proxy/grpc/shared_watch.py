@@ -16,8 +16,8 @@ from typing import Final, Protocol
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.varint import encode_varint
+from etcdkit.client.core.attempts import PAUSE_SECONDS
 from etcdkit.client.core.failure import NOT_SERVING, Failure, classify
-from etcdkit.client.rpc import retry
 from etcdkit.client.rpc.method import WATCH_PATH
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.members import TOKEN, MemberChannels
@@ -173,7 +173,7 @@ class SharedWatch:
                 # Try every member once, then wait, longer each time.
                 rounds, is_other_left = divmod(failures, max(len(self._members.endpoints), 1))
                 if not is_other_left:
-                    pause = min(retry.PAUSE_SECONDS * 2 ** min(rounds, 9), PAUSE_SECONDS_MAX)
+                    pause = min(PAUSE_SECONDS * 2 ** min(rounds, 9), PAUSE_SECONDS_MAX)
                     await asyncio.sleep(pause * (1 + random()))
 
     async def _follow(self) -> None:

@@ -58,10 +58,10 @@ def test_other_refusals_are_final(call: Put, kind: type[EtcdError]) -> None:
 
 @pytest.mark.parametrize("call", [put, put_async])
 @pytest.mark.parametrize("kind", [InvalidAuthToken, UserEmpty])
-def test_a_call_is_repeated_once_with_a_new_token(call: Put, kind: type[EtcdError]) -> None:
-    assert call([kind()], b"root") == PutResponse()
+def test_a_call_is_retried_with_a_few_new_tokens(call: Put, kind: type[EtcdError]) -> None:
+    assert call([kind()] * 2, b"root") == PutResponse()
     with pytest.raises(kind):
-        call([kind()] * 2, b"root")
+        call([kind()] * 3, b"root")
 
 
 def test_streams_that_start_together_share_a_token(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 from etcdkit.base.go_text import quote, quote_text
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.flags import ParsedFlags
+from etcdkit.client.core.watch import cancel_text
 from etcdkit.client.rpc.request import watch_request
-from etcdkit.client.rpc.watch_state import cancel_text
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session

@@ -1,0 +1,341 @@
+"""The lower half of the thin client: sends each call to one of the endpoints, and retries it if that is safe.
+
+    call > round robin over the endpoints: the next one, or if that is not connected the first that is (`pool`)
+         > if it fails, `core.attempts` decides whether to retry it on another endpoint
+         > if a read is slow, another endpoint is asked, too (`hedging`)
+
+Rules
+  * The synchronous client belongs to one thread; only `interrupt` is for others. The asynchronous one belongs to one
+    event loop, whose tasks may use it at the same time.
+  * The first call connects. If all endpoints fail, the client waits, longer each time, until the call's deadline (for
+    ever if it has none, as etcd's client does).
+  * With a user, the first call authenticates; `core.token` decides when to log in again.
+  * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
+    timeout, such as a watch, waits for it for ever.
+  * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable, Sequence
+from math import inf
+from random import random
+from time import monotonic
+from typing import TYPE_CHECKING, Final, Self
+from weakref import WeakKeyDictionary
+
+from google.protobuf.message import Message
+
+from etcdkit.base.errors import RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
+from etcdkit.base.version import VERSION
+from etcdkit.client.core.attempts import LIMITED_PAUSE_SECONDS, READ, WRITE, Attempts, reconnect_seconds
+from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, with_reason
+from etcdkit.client.core.token import Token
+from etcdkit.client.rpc import errors, method
+from etcdkit.client.rpc.aio_pool import AsyncConnection, AsyncPool
+from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
+from etcdkit.client.rpc.log import log_retry
+from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.request import is_read_only
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.transport.grpc.client_call import unary_result
+
+if TYPE_CHECKING:
+    import ssl
+
+    from etcdkit.transport.grpc.channel import ClientStream
+    from etcdkit.transport.grpc.keepalive import Keepalive
+
+COMMAND_SECONDS_DEFAULT: Final = 5.0
+# A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
+LOGIN_PATIENCE_FACTOR: Final = 2
+
+Report = Callable[[int, EtcdError], None]
+_VERSION_FIELD: Final = (b"client-api-version", VERSION.encode())
+
+
+def call_metadata(token: bytes, *, needs_leader: bool) -> list[tuple[bytes, bytes]]:
+    """Return the header fields. With `needs_leader`, a member without a leader refuses a call, and ends a stream."""
+    fields = [_VERSION_FIELD, (b"token", token)] if token else [_VERSION_FIELD]
+    return [*fields, (b"hasleader", b"true")] if needs_leader else fields
+
+
+class AsyncLogin(Token):
+    """A token, and the way to get a new one."""
+
+    def __init__(self, token: bytes | None, *, can_log_in: bool = True) -> None:
+        super().__init__(token, monotonic(), can_log_in=can_log_in)
+
+    async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
+        """Get a token. Raise EtcdError."""
+        async with client.pool.authenticating:
+            if self.token is None:
+                await client.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
+
+
+class AsyncCaller:
+    """The calls and streams of one client."""
+
+    def __init__(
+        self,
+        endpoints: Sequence[str] = ("127.0.0.1:2379",),
+        *,
+        dial_timeout: float = DIAL_SECONDS_DEFAULT,
+        command_timeout: float | None = COMMAND_SECONDS_DEFAULT,
+        ssl_context: ssl.SSLContext | None = None,
+        server_name: str = "",
+        keepalive: Keepalive | None = None,
+        user: bytes = b"",
+        password: bytes = b"",
+        report: Report | None = None,
+        request_bytes_max: int | None = None,
+        response_bytes_max: int | None = None,
+        token: bytes = b"",
+        login: AsyncLogin | None = None,
+        patience_seconds: float = inf,
+    ) -> None:
+        """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
+        `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user.
+        `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
+        sent to another member."""
+        self.endpoints = [Endpoint(text) for text in endpoints]
+        self.health = Health(self.endpoints)
+        dialing = Dialing(
+            dial_timeout,
+            ssl_context=ssl_context,
+            server_name=server_name,
+            keepalive=keepalive,
+            response_bytes_max=response_bytes_max,
+        )
+        self.pool = AsyncPool(self.health, dialing)
+        self._command_timeout = command_timeout
+        self._request_bytes_max = request_bytes_max
+        self._user = user
+        self.has_user = bool(user)
+        self._password = password
+        self._report = report
+        self.patience_seconds = patience_seconds
+        self.limited_seconds = 0.0  # So long a call waits for a member's limits, in addition to its timeout.
+        self._login = (login or AsyncLogin(None)) if user else AsyncLogin(token, can_log_in=False)
+        self._was_connected = False
+        self._streams: WeakKeyDictionary[ClientStream, tuple[AsyncConnection, bytes]] = WeakKeyDictionary()
+        self._add_services()
+
+    def _add_services(self) -> None:
+        """For the subclass, so that it need not repeat the arguments above."""
+
+    async def call(self, target: Method[Answer], request: Message, timeout: float | None = USE_DEFAULT) -> Answer:
+        """Make one unary call, and repeat it if that is safe. `timeout` in seconds covers all attempts."""
+        body = request.SerializeToString()
+        endpoints = len(self.health.endpoints)
+        can_log_in = self.has_user and target is not method.AUTH_AUTHENTICATE
+        use = READ if target.repeatable else WRITE
+        attempts = Attempts(use, endpoints, self.deadline(timeout), can_log_in=can_log_in)
+        attempts.needs_leader = target.needs_leader and endpoints > 1  # the only member may as well hold the write
+        limited_until = monotonic() + self.limited_seconds if self.limited_seconds else 0.0
+        while True:
+            try:
+                return target.answer.FromString(await self._attempt(target, body, attempts))
+            except EtcdError as error:
+                kind = classify(error)
+                if kind is Failure.RATE_LIMITED and monotonic() < limited_until:
+                    await self.pool.pause(LIMITED_PAUSE_SECONDS, None)
+                    attempts.deadline = self.deadline(timeout)
+                    continue
+                if not (kind is Failure.NO_LEADER and attempts.needs_leader):
+                    self.tell(attempts.failures, error)
+                elif isinstance(request, rpc.TxnRequest) and is_read_only(request):
+                    attempts.needs_leader = False  # serializable reads work without one
+                    continue
+                await self.pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
+
+    async def open_stream(
+        self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True, renews_token: bool = True
+    ) -> ClientStream:
+        """Start a streaming call on the next endpoint; raises the gRPC status unchanged.
+
+        Streams that are started at the same time share a new token. A caller that does without `renews_token` must pass
+        a refusal to `retry`, and open another stream.
+        """
+        if renews_token:
+            self._login.drop(self._login.token)
+        connection, token = await self._prepare(deadline)
+        stream = await connection.channel.stream(path, call_metadata(token, needs_leader=needs_leader))
+        self._streams[stream] = connection, token
+        return stream
+
+    def connection_of(self, stream: ClientStream) -> AsyncConnection:
+        return self._streams[stream][0]
+
+    async def read_stream(
+        self, path: bytes, request: Message, *, needs_leader: bool = True, deadline: float | None = None
+    ) -> AsyncGenerator[bytes, None]:
+        """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
+        until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
+        attempts = Attempts(READ, len(self.endpoints), deadline, can_log_in=self.has_user, limit=len(self.endpoints))
+        while True:
+            stream = None
+            has_begun = False
+            try:
+                stream = await self.open_stream(path, deadline, needs_leader=needs_leader)
+                await stream.write(request.SerializeToString())
+                if path != method.WATCH_PATH:  # etcd's gRPC proxy ends a watch with its requests
+                    stream.finish_writing()
+                while (message := await stream.read()) is not None:
+                    has_begun = True
+                    yield message
+                return
+            except EtcdError as error:
+                if has_begun:
+                    raise errors.client_error(error) from None
+                await self.pool.pause(self.retry(attempts, stream, path, error), deadline)
+            finally:
+                if stream is not None:
+                    stream.cancel()
+
+    async def authenticate(self, timeout: float | None = USE_DEFAULT) -> None:
+        """Get a token now; otherwise the first call does it. Does nothing if the cluster has authentication off."""
+        request = rpc.AuthenticateRequest(name=self._user, password=self._password)
+        try:
+            self._login.note_login((await self.call(method.AUTH_AUTHENTICATE, request, timeout)).token)
+        except AuthNotEnabled:
+            self._login.note_login(b"")
+
+    def borrow_token(self, other: AsyncCaller) -> None:
+        """Begin with the token of another client of the same cluster: a learner serves no login."""
+        self._login.note_login(other._login.token)
+
+    async def close(self) -> None:
+        """Close all connections."""
+        await self.pool.close()
+
+    # sync: def interrupt(self) -> None:
+    # sync:     """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
+    # sync:     self.pool.interrupt()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exc_info: object) -> None:
+        await self.close()
+
+    def deadline(self, timeout: float | None) -> float | None:
+        """Return the deadline of a call that starts now, or None."""
+        seconds = self._command_timeout if timeout == USE_DEFAULT else timeout
+        return None if seconds is None else monotonic() + seconds
+
+    def tell(self, attempts: int, error: EtcdError) -> None:
+        if self._report is not None:
+            self._report(attempts, error)
+
+    def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None:
+        """Give the error of a call its reason, and avoid the member if the fault is its own."""
+        with_reason(error, errors.call_reason(error, connection.endpoint.shown))
+        if (kind := classify(error)) in MEMBER_FAULTS:
+            self.health.note_failure(connection.place, error)
+        if kind is Failure.TIMED_OUT:
+            connection.doubt()
+
+    def note_lost(self, stream: ClientStream | None, path: bytes, error: EtcdError) -> None:
+        """A stream has failed, or could not be opened, and another one follows."""
+        self._note_stream_failure(stream, error)
+        log_retry(path, error)
+
+    def note_answer(self) -> None:
+        self._login.note_answer(monotonic())
+
+    def retry(self, attempts: Attempts, stream: ClientStream | None, path: bytes, error: EtcdError) -> float:
+        """An attempt has failed. Return the pause before the next one, or raise the error for the user."""
+        self._note_stream_failure(stream, error)
+        outcome = attempts.after(error, monotonic(), random())
+        if isinstance(outcome, EtcdError):
+            final = errors.client_error(outcome)
+            final.is_unsent = attempts.is_unsent
+            raise final from None
+        log_retry(path, error)
+        return outcome
+
+    def _note_stream_failure(self, stream: ClientStream | None, error: EtcdError) -> None:
+        if stream is not None:
+            connection, token = self._streams[stream]
+            self.note_failure(connection, error)
+            self._login.note_failure(token, classify(error), monotonic())
+
+    async def _attempt(self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
+        deadline = attempts.deadline
+        if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
+            text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
+            raise EtcdError(text, RESOURCE_EXHAUSTED)
+        is_login = target is method.AUTH_AUTHENTICATE
+        try:
+            connection, token = (
+                (await self.connected(deadline), b"") if is_login else await self._prepare(deadline, is_call=True)
+            )
+        except EtcdError as error:
+            error.is_unsent = True
+            raise
+        metadata = call_metadata(token, needs_leader=attempts.needs_leader)
+        remaining = None if deadline is None else deadline - monotonic()
+        patience = inf
+        if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
+            most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
+            patience = most if remaining is None else min(most, remaining / endpoints)
+        try:
+            if patience == inf:
+                answer: bytes | None = await connection.channel.unary(target.path, body, remaining, metadata)
+            else:
+                call = await connection.channel.begin(target.path, body, deadline, metadata)
+                answer = unary_result(call.stream) if await call.wait(monotonic() + patience) else None
+        except EtcdError as error:
+            self.note_failure(connection, error)
+            self._login.note_failure(token, classify(error), monotonic())
+            raise
+        if answer is None:
+            from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
+
+            attempts.is_unsent = False  # the error is that of only one of its calls
+            read = AsyncHedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
+            try:
+                answer = await read.finish(connection, call)
+            except EtcdError as error:
+                self._login.note_failure(token, classify(error), monotonic())
+                raise
+        else:
+            self.health.note_success(connection.place)
+        self._login.note_answer(monotonic())
+        return answer
+
+    async def _prepare(self, deadline: float | None, *, is_call: bool = False) -> tuple[AsyncConnection, bytes]:
+        """Return the connection and the token for one attempt."""
+        while True:
+            if self._login.token is None:
+                await self._login.renew(self, deadline)
+            connection = await self.connected(deadline, is_call=is_call)
+            if (token := self._login.token) is not None:
+                return connection, token
+
+    async def connected(self, deadline: float | None, *, is_call: bool = False) -> AsyncConnection:
+        """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
+        last_error: EtcdError | None = None
+        rounds, token, was_connected = 0, self._login.token, self._was_connected
+        while deadline is None or monotonic() < deadline:
+            at = self.health.next()
+            ready = self.pool.find_ready(at)
+            if ready is not None:
+                return ready
+            # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
+            is_only = is_call and not any(map(self.pool.find_ready, range(len(self.health.endpoints))))
+            found = await self.pool.dial(at, deadline)
+            if isinstance(found, AsyncConnection):
+                if found.place == at or rounds:  # another one may have been connected all the time
+                    self.health.note_connected(found.place)
+                after_outage = rounds > 0 or (is_only and was_connected)
+                self._login.note_connected(token, monotonic(), after_outage=after_outage, is_only=is_only)
+                self._was_connected = True
+                return found
+            last_error = found or last_error
+            await self.pool.pause(reconnect_seconds(rounds), deadline)
+            rounds += 1
+        raise errors.wait_error(last_error, self.endpoints)

@@ -1,0 +1,160 @@
+"""The I/O of a watch; `core.watch` makes its decisions. A lost stream is opened again, at any endpoint."""
+
+from __future__ import annotations
+
+import os
+from abc import ABC, abstractmethod
+from collections.abc import AsyncIterator
+from math import inf
+from time import monotonic
+from typing import Final
+
+from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.core.failure import Failure, classify
+from etcdkit.client.core.watch import Output, Phase, Update, WatchState
+from etcdkit.client.rpc import errors, method
+from etcdkit.client.rpc.aio_caller import AsyncCaller
+from etcdkit.client.rpc.request import ZERO_BYTE, range_request
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.transport.grpc.channel import ClientCall, ClientStream
+
+PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
+HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
+# It only ends a health check that is not waited for any more.
+HEALTH_SECONDS_MAX: Final = 60.0
+# What has arrived is read even if no time is left: the caller may not have read for a long time.
+LOOK_SECONDS: Final = 0.001
+VERIFY_SECONDS_MIN: Final = 1.0
+
+
+class AsyncWatchStream(ABC):
+    """A read may be short, or cancelled: the next one goes on at the same step."""
+
+    def __init__(self, client: AsyncCaller, request: rpc.WatchCreateRequest) -> None:
+        self._client = client
+        self._pid = os.getpid()
+        self._stream: ClientStream | None = None
+        self._check: ClientCall | None = None  # the last health check
+        self.state = WatchState(request, len(client.endpoints), can_log_in=client.has_user)
+
+    @property
+    def revision(self) -> int:
+        """All changes up to it were received."""
+        return max(self.state.next_revision - 1, 0)
+
+    @property
+    def is_closed(self) -> bool:
+        return self.state.canceled
+
+    def supervise(self, after: rpc.ResponseHeader | None = None) -> None:
+        """Notice a member that hangs, and a cluster that goes back behind `after` or behind a response."""
+        self.state.supervise(after or rpc.ResponseHeader())
+
+    async def start(self, timeout: float | None = None) -> None:
+        """Return once the server watches: changes from now on are seen. Raises EtcdError if that takes too long."""
+        deadline = self._client.deadline(timeout)
+        try:
+            while not (self.state.is_created or self.is_closed or self.state.updates):
+                await self._step(deadline, is_start=True)
+        except TimeoutError:
+            raise errors.wait_error(None, self._client.endpoints) from None
+
+    async def next_update(self, timeout: float | None = None) -> Update:
+        """Return what happens next. Raise TimeoutError if nothing does in time, and EtcdError if no retry can help."""
+        deadline = None if timeout is None else monotonic() + timeout
+        while not (self.state.updates or self.is_closed):
+            await self._step(deadline, is_start=False)
+        return self.state.updates.popleft() if self.state.updates else Update(Output.ENDED)
+
+    async def read(self, timeout: float | None = None) -> rpc.WatchResponse | None:
+        """Return the next response, or None after a cancellation. Raises TimeoutError if none comes in time."""
+        began_at = monotonic()
+        while True:
+            update = await self.next_update(None if timeout is None else max(began_at + timeout - monotonic(), 0.0))
+            if update.kind in (Output.EVENTS, Output.PROGRESS) or update.response.canceled:
+                return update.response
+            if update.kind is Output.ENDED:
+                return None
+
+    async def __aiter__(self) -> AsyncIterator[rpc.WatchResponse]:
+        while (response := await self.read()) is not None:
+            yield response
+
+    async def request_progress(self) -> None:
+        """Ask the server for the watch's revision; the answer is a response without events."""
+        stream = self._stream or await self._open(None, is_start=True)
+        await stream.write(PROGRESS_REQUEST)
+
+    def close(self) -> None:
+        """End the watch; its reader gets None. A forked process leaves that of its parent alone."""
+        if os.getpid() == self._pid:
+            self.state.close()
+            if self._stream is not None:
+                self._stream.cancel()
+
+    @abstractmethod
+    async def _open(self, deadline: float | None, *, is_start: bool) -> ClientStream:
+        """Call `_open_new`, so that short reads get a stream, too. A late read raises TimeoutError."""
+
+    async def _open_new(self, deadline: float | None) -> ClientStream:
+        if self.is_closed:
+            raise errors.closed_error()
+        stream = await self._client.open_stream(method.WATCH_PATH, deadline, renews_token=False)
+        try:
+            await stream.write(self.state.create_request(monotonic()).SerializeToString())
+        except BaseException:  # for example a cancelled task
+            stream.cancel()
+            raise
+        self._stream = stream
+        return stream
+
+    async def _step(self, deadline: float | None, *, is_start: bool) -> None:
+        """Give the state one input."""
+        end = inf if deadline is None else deadline
+        try:
+            if self.state.phase is Phase.VERIFYING:
+                await self._verify(end)
+            else:
+                await self._receive(self._stream or await self._open(deadline, is_start=is_start), end)
+        except EtcdError as error:
+            lost, self._stream = self._stream, None
+            if lost is not None:
+                lost.cancel()
+            if self.is_closed:
+                return
+            if lost is None and classify(error) is Failure.TIMED_OUT:  # no member could be reached
+                raise errors.client_error(error) from None
+            self.state.note_loss(errors.client_error(error), monotonic())
+            await self._client.pool.pause(self._client.retry(self.state.attempts, lost, method.WATCH_PATH, error), end)
+            if monotonic() >= end:
+                raise TimeoutError(error.reason) from None
+
+    async def _receive(self, stream: ClientStream, end: float) -> None:
+        seconds = max(min(self.state.due, end) - monotonic(), LOOK_SECONDS)
+        try:
+            message = await self._client.pool.read(stream, None if seconds == inf else seconds)
+        except TimeoutError:
+            if monotonic() >= self.state.due:
+                await self._probe(stream)
+            if monotonic() >= end:
+                raise
+            return
+        if message is None:
+            raise EtcdError("the server ended the watch stream", UNAVAILABLE)
+        self.state.note_response(rpc.WatchResponse.FromString(message), monotonic())
+        self._client.note_answer()
+
+    async def _probe(self, stream: ClientStream) -> None:
+        check = self._check if self.state.phase is Phase.CHECKING else None
+        self.state.note_silence(monotonic(), is_healthy=check is not None and check.stream.http_status is not None)
+        if self.state.phase is Phase.PROBING:
+            await stream.write(PROGRESS_REQUEST)
+        elif self.state.phase is Phase.CHECKING:
+            channel = self._client.connection_of(stream).channel
+            self._check = await channel.begin(HEALTH_PATH, b"", monotonic() + HEALTH_SECONDS_MAX, ())
+
+    async def _verify(self, end: float) -> None:
+        request = range_request(self.state.key or ZERO_BYTE, count_only=True)
+        timeout = method.USE_DEFAULT if end == inf else max(end - monotonic(), VERIFY_SECONDS_MIN)
+        answer = await self._client.call(method.KV_RANGE, request, timeout)
+        self.state.note_verified(answer.header, monotonic())
