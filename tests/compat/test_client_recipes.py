@@ -858,8 +858,14 @@ def test_a_mirror_notices_a_cluster_that_was_replaced_before_its_watch_began(mor
 def test_a_mirror_tells_of_an_outage_that_begins_while_it_compares(mortal, monkeypatch):
     async def scenario():
         async with AsyncClient(mortal.endpoint, timeout=2 * PATIENCE_SECONDS) as client:
-            scan = client.scan
-            monkeypatch.setattr(client, "scan", lambda *args, **options: mortal.kill() or scan(*args, **options))
+            call = client.call
+
+            def kill_at_comparison(target, request, **options):
+                if request.revision:
+                    mortal.kill()
+                return call(target, request, **options)
+
+            monkeypatch.setattr(client, "call", kill_at_comparison)
             async with client.mirror("c/") as mirror:
                 await until(lambda: isinstance(mirror.error, Unreachable))
 

@@ -4,4 +4,5 @@ values, operations, space, options, errors    shared by both halves, as are writ
 aio                                           the asynchronous half, by hand
 sync                                          the synchronous half, generated from it
 rpc                                           the thin client below: single requests with protobuf messages
+core                                          the rules for failures, tokens, retries and watches, without I/O
 """

@@ -7,16 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Protocol, get_args
+from typing import Any, Final, Protocol, get_args
 
 from etcdkit.client.rpc import request as build
 from etcdkit.client.space import Space, Text, to_bytes, to_number
 from etcdkit.client.values import Order
 from etcdkit.pb import rpc_pb2 as rpc
 
-if TYPE_CHECKING:
-    from etcdkit.client.aio.lease import AsyncLease
-    from etcdkit.client.sync.lease import Lease
+
+class HasId(Protocol):
+    """A Lease or an AsyncLease."""
+
+    id: int
 
 
 class Condition:
@@ -198,7 +200,7 @@ class Delete:
         return answer.response_delete_range.deleted
 
 
-def put(key: Text, value: Text, *, lease: Lease | AsyncLease | int = 0) -> Operation:
+def put(key: Text, value: Text, *, lease: HasId | int = 0) -> Operation:
     """Write a key. Its result is None; the revision is that of the transaction.
 
     ```python
@@ -236,7 +238,7 @@ class _NotBegun(int):
 NOT_BEGUN: Final[int] = _NotBegun()
 
 
-def lease_id(lease: Lease | AsyncLease | int) -> int:
+def lease_id(lease: HasId | int) -> int:
     """Return the id of a lease that a caller gave as an object or as its id."""
     number = to_number(getattr(lease, "id", lease), "the id of a lease")  # type: ignore[arg-type]
     if number is NOT_BEGUN:

@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import Permission, PermissionKind
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as rpc
 
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-
 
 class AsyncAuth:
     """`client.auth`. Before `enable` there must be a user `root` with the role `root`."""
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: AsyncStore) -> None:
         self._client = client
 
     async def enable(self) -> None:

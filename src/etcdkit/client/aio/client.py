@@ -26,7 +26,7 @@ from etcdkit.client.aio.lock import AsyncElection, AsyncLock
 from etcdkit.client.aio.login import AsyncSharedLogin
 from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
-from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
+from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.aio.registration import AsyncRegistration
 from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value
 from etcdkit.client.aio.semaphore import AsyncSemaphore
@@ -37,8 +37,7 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.values import Event, KeyValue, Order
@@ -188,13 +187,7 @@ class AsyncClient:
         changes = client.watch(prefix="config/", since=revision + 1)
         ```
         """
-        revision = 0
-        found: list[KeyValue] = []
-        first, end = self.space.prefix(prefix)
-        async for answer in read_pages(self, rpc.RangeRequest(key=first, range_end=end), timeout=timeout):
-            revision = revision or answer.header.revision
-            found += map(self.space.kv, answer.kvs)
-        return revision, found
+        return await read_prefix(self, prefix, timeout=timeout)
 
     async def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.rpc import method
 from etcdkit.client.values import Member
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 
 class AsyncCluster:
     """`client.cluster`. Ids are those of `Member.id`."""
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: AsyncStore) -> None:
         self._client = client
 
     async def members(self) -> list[Member]:

@@ -11,25 +11,23 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import LOG
+from etcdkit.client.log import logger
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
 
 # Most holds are over sooner, and so cost no watch and no connection for it.
 WATCH_AFTER_SECONDS: Final = 0.2
@@ -47,7 +45,7 @@ def attempt_seconds(ttl: int) -> float:
 class AsyncHold(ABC):
     """What one holder has."""
 
-    def __init__(self, client: AsyncClient, ttl: int, value: bytes = b"") -> None:
+    def __init__(self, client: AsyncStore, ttl: int, value: bytes = b"") -> None:
         self._client = client
         self._lease = AsyncLease(client, ttl)
         self._key = b""  # with its namespace
@@ -125,10 +123,10 @@ class AsyncHold(ABC):
                 try:
                     if await self._wait_deleted(stopping) and not (stopping.is_set() or self.lost.is_set()):
                         if not self._deletes_key:
-                            LOG.warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
+                            logger().warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
                         self.lost.set()
                 except EtcdError as error:
-                    LOG.debug("%r is not watched, trying again: %s", self._key, error.reason or error)
+                    logger().debug("%r is not watched, trying again: %s", self._key, error.reason or error)
         finally:
             if not stopping.is_set():
                 self.lost.set()  # the event loop ends before the hold

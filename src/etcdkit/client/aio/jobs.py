@@ -23,24 +23,23 @@ from contextlib import closing, suppress
 from math import inf, log1p
 from random import SystemRandom
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import TooManyOps
 from etcdkit.client.aio.hold import AsyncHold
-from etcdkit.client.aio.pages import PAGE_KEYS
+from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
+from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.operations import Operation, TxnResult, delete
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 JOBS: Final = b"jobs/"
 TAKEN: Final = b"taken/"
@@ -71,7 +70,7 @@ class AsyncJob(AsyncHold):
     LeaseLost.
     """
 
-    def __init__(self, client: AsyncClient, prefix: bytes, ttl: int, timeout: float | None) -> None:
+    def __init__(self, client: AsyncStore, prefix: bytes, ttl: int, timeout: float | None) -> None:
         super().__init__(client, ttl)
         self._prefix = prefix
         self._jobs, self._claims = client.space.key(prefix + JOBS), client.space.key(prefix + TAKEN)
@@ -156,7 +155,7 @@ class AsyncJob(AsyncHold):
         removal = delete(self._prefix + JOBS + self._id), delete(self._prefix + TAKEN + self._id)
         self._deletes_key = True
         try:
-            result = await self._client.txn().when(is_held).then(*operations, *removal).commit()
+            result = await AsyncTxn(self._client).when(is_held).then(*operations, *removal).commit()
         except BaseException:
             self._has_failed = True
             raise
@@ -178,7 +177,8 @@ class AsyncJob(AsyncHold):
         if not answer.succeeded and (
             was_lost
             or answer.responses[0].response_range.count
-            or await self._client.lease_time_left(self._lease) is None
+            or (await self._client.call(method.LEASE_TIME_TO_LIVE, rpc.LeaseTimeToLiveRequest(ID=self._lease.id))).TTL
+            < 0
         ):
             raise LeaseLost(GIVEN_BACK_TEXT)
         self._is_finished = True
@@ -276,7 +276,7 @@ class AsyncJob(AsyncHold):
 class AsyncJobQueue:
     """A queue with any number of writers and takers. It has no state of its own, so that all can share the object."""
 
-    def __init__(self, client: AsyncClient, name: Text, ttl: int) -> None:
+    def __init__(self, client: AsyncStore, name: Text, ttl: int) -> None:
         self._client = client
         self._prefix = to_bytes(name) + b"/"
         self._ttl = ttl
@@ -311,6 +311,9 @@ class AsyncJobQueue:
         left = await client.queue("jobs").count()
         ```
         """
-        prefix = self._prefix + JOBS
-        keys = self._client.scan(prefix, keys_only=True, page=10 * PAGE_KEYS, timeout=timeout)
-        return sum([JOB_ID.fullmatch(found.key, len(prefix)) is not None async for found in keys])
+        first, end = self._client.space.prefix(self._prefix + JOBS)
+        request = range_request(first, range_end=end, keys_only=True)
+        count = 0
+        async for page in read_pages(self._client, request, page=10 * PAGE_KEYS, timeout=timeout):
+            count += sum(JOB_ID.fullmatch(kv.key, len(first)) is not None for kv in page.kvs)
+        return count

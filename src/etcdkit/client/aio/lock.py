@@ -8,10 +8,11 @@ from __future__ import annotations
 import os
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
 from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWait
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
@@ -21,9 +22,6 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 
 class AsyncLock:
@@ -42,7 +40,7 @@ class AsyncLock:
     was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
     """
 
-    def __init__(self, client: AsyncClient, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
+    def __init__(self, client: AsyncStore, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
         self._client = client
         self._name = client.space.key(name)
         self._ttl = ttl
@@ -181,7 +179,7 @@ class AsyncElection:
     ```
     """
 
-    def __init__(self, client: AsyncClient, name: Text) -> None:
+    def __init__(self, client: AsyncStore, name: Text) -> None:
         self._client = client
         self._name = name
         self._prefix = client.space.key(name) + b"/"

@@ -7,15 +7,12 @@ is over leaves it running, and the next caller waits for the same one.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
 from etcdkit.client.core.failure import with_reason
-from etcdkit.client.rpc.aio_caller import AsyncLogin
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio_caller import AsyncCaller
+from etcdkit.client.rpc.aio_caller import AsyncCaller, AsyncLogin
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0

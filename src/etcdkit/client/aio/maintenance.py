@@ -6,20 +6,19 @@ import hashlib
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.files import open_private
+from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.rpc.aio import AsyncRpcClient
 
 # bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
 SECTOR_BYTES: Final = 512
@@ -63,7 +62,7 @@ async def download_snapshot(
 class AsyncMaintenance:
     """`client.maintenance`. `endpoint` selects the member; without it the next one in turn answers."""
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: AsyncStore) -> None:
         self._client = client
 
     async def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
@@ -153,7 +152,7 @@ class AsyncMaintenance:
         await client.maintenance.move_leader(members[-1].id)
         ```
         """
-        members = await self._client.cluster.members()
+        members = await AsyncCluster(self._client).members()
         status = await self.status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)

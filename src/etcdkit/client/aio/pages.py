@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.space import Text
+from etcdkit.client.values import KeyValue
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 PAGE_KEYS: Final = 1_000
 
 
 async def read_pages(
-    client: AsyncClient,
+    client: AsyncStore,
     request: rpc.RangeRequest,
     *,
     page: int = PAGE_KEYS,
@@ -38,3 +38,16 @@ async def read_pages(
         else:
             request.key = answer.kvs[-1].key + b"\0"
         request.revision = request.revision or answer.header.revision
+
+
+async def read_prefix(
+    client: AsyncStore, prefix: Text, *, revision: int = 0, timeout: float | None = USE_DEFAULT
+) -> tuple[int, list[KeyValue]]:
+    """Return a revision, by default the newest, and the keys as they were then."""
+    found: list[KeyValue] = []
+    first, end = client.space.prefix(prefix)
+    request = rpc.RangeRequest(key=first, range_end=end, revision=revision)
+    async for answer in read_pages(client, request, timeout=timeout):
+        revision = revision or answer.header.revision
+        found += map(client.space.kv, answer.kvs)
+    return revision, found

@@ -8,19 +8,17 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncGenerator
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.values import KeyValue
 from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.values import KeyValue
-    from etcdkit.pb import kv_pb2
 
 # Each further page, which only other keys make necessary, is larger by the factor, up to the limit.
 PAGE_GROWTH: Final = 8
@@ -64,7 +62,7 @@ async def read_places(
 class AsyncPlace(AsyncHold):
     """One of the first `limit` places."""
 
-    def __init__(self, client: AsyncClient, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
+    def __init__(self, client: AsyncStore, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
         super().__init__(client, ttl, value)
         self._prefix = name + b"/"
         self._limit = limit
@@ -92,7 +90,7 @@ class AsyncPlace(AsyncHold):
             await wait.next_change()
 
 
-async def follow_first(client: AsyncClient, prefix: bytes) -> AsyncGenerator[KeyValue | None, None]:
+async def follow_first(client: AsyncStore, prefix: bytes) -> AsyncGenerator[KeyValue | None, None]:
     """Yield the first place, or None, and again after each change. The same may come twice in a row."""
     shown_prefix = prefix[len(client.space.namespace) :]
     with closing(AsyncWait(client)) as wait:

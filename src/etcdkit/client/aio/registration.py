@@ -4,30 +4,27 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
-from etcdkit.client.log import LOG
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.log import logger
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 
 class AsyncRegistrationHold(AsyncHold):
     """The key with one lease."""
 
-    def __init__(self, client: AsyncClient, name: bytes, value: bytes, ttl: int) -> None:
+    def __init__(self, client: AsyncStore, name: bytes, value: bytes, ttl: int) -> None:
         super().__init__(client, ttl, value)
         self._name = name
 
     async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
-        revision = await self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
+        revision = await self._client.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
         return self._client.space.key(self._name), revision
 
 
@@ -43,7 +40,7 @@ class AsyncRegistration:
     client has written over it stays until that key is deleted.
     """
 
-    def __init__(self, client: AsyncClient, key: Text, value: Text, ttl: int) -> None:
+    def __init__(self, client: AsyncStore, key: Text, value: Text, ttl: int) -> None:
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
@@ -93,7 +90,7 @@ class AsyncRegistration:
             raise RuntimeError("the registration has not begun: update it in the block of client.register()")
         hold._value = self._value
         with suppress(LeaseNotFound):
-            hold._written_at = await self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            hold._written_at = await self._client.put(self._key, value, lease=hold._lease.id, timeout=timeout)
             return
         hold.lost.set()
 
@@ -114,12 +111,12 @@ class AsyncRegistration:
             try:
                 new = await self._register(attempt_seconds(self._ttl))
             except EtcdError as error:
-                LOG.warning("%r is not registered, trying again: %s", self._key, error)
+                logger().warning("%r is not registered, trying again: %s", self._key, error)
                 await stopping.wait_for(RETRY_SECONDS)
                 continue
             if not stopping.is_set():
                 self._hold = new
-                LOG.info("%r is registered again", self._key)
+                logger().info("%r is registered again", self._key)
                 if new._value != self._value:  # `update` was called meanwhile
                     new.lost.set()
             if stopping.is_set():  # the block has ended meanwhile, and may not have seen the new one

@@ -12,15 +12,13 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, BinaryIO, Literal, TypeAlias, TypeVar
+from typing import BinaryIO, Literal, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
+from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
-
-if TYPE_CHECKING:
-    from etcdkit.client.options import Options
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
+from etcdkit.pb import rpc_pb2 as rpc
 
 Clients = dict[tuple[str, ...], AsyncRpcClient]
 Value = TypeVar("Value")

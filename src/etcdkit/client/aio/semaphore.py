@@ -5,22 +5,19 @@ from __future__ import annotations
 import os
 import sys
 import threading
-from typing import TYPE_CHECKING
 
 from etcdkit.client.aio.places import AsyncPlace
 from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 
 class AsyncSlot(AsyncPlace):
     """What one holder of a semaphore has, with `lost` and `is_held` as a lock has them."""
 
-    def __init__(self, client: AsyncClient, name: bytes, limit: int, ttl: int, timeout: float | None) -> None:
+    def __init__(self, client: AsyncStore, name: bytes, limit: int, ttl: int, timeout: float | None) -> None:
         super().__init__(client, name, ttl, limit, b"semaphore of %d" % limit)  # the dashboard reads this value
         self._wait_seconds = timeout
         self._caller = current_caller()
@@ -44,7 +41,7 @@ class AsyncSemaphore:
     As with Python's own semaphores, one object can be used again and shared: each block has a slot of its own.
     """
 
-    def __init__(self, client: AsyncClient, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
+    def __init__(self, client: AsyncStore, name: Text, limit: int, ttl: int, timeout: float | None) -> None:
         if not isinstance(limit, int) or limit < 1:
             raise ValueError(f"limit is a number of holders, at least 1; not {limit!r}")
         self._client = client

@@ -8,22 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import Compacted
+from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve, sleep
+from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.values import KeyValue
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.aio.lease import AsyncLease
 
 # In each conflict another writer succeeds. So many in a row mean, for example, that the function writes the key itself.
 ATTEMPTS_MAX: Final = 1_000
@@ -62,7 +61,7 @@ class AsyncAttempts:
 class AsyncStm:
     """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
 
-    def __init__(self, client: AsyncClient, attempts: AsyncAttempts, when: Condition | None = None) -> None:
+    def __init__(self, client: AsyncStore, attempts: AsyncAttempts, when: Condition | None = None) -> None:
         self._client = client
         self._attempts = attempts
         self._fence = () if when is None else (when,)
@@ -126,13 +125,13 @@ class AsyncStm:
     async def _commit(self) -> bool:
         """Return False after a conflict. Raise if the caller's own condition does not hold."""
         if self._written:
-            txn = self._client.txn().when(*self._fence)
+            txn = AsyncTxn(self._client).when(*self._fence)
             txn.when(*(mod(key) == (found.mod_revision if found else 0) for key, found in self._read.items()))
             txn.then(*(put(key, kv.value, lease=kv.lease) if kv else delete(key) for key, kv in self._written.items()))
             if result := await txn.commit(timeout=self._attempts.timeout):
                 self._written_at = result.revision
                 return True
-        if self._fence and not await self._client.txn().when(*self._fence).commit(timeout=self._attempts.timeout):
+        if self._fence and not await AsyncTxn(self._client).when(*self._fence).commit(timeout=self._attempts.timeout):
             if isinstance(self._fence[0], IsHeld):
                 raise LeaseLost("it is not held any more: nothing was written")
             raise Conflict("the condition does not hold: nothing was written")
@@ -140,7 +139,7 @@ class AsyncStm:
 
 
 async def run_transaction(
-    client: AsyncClient, work: Callable[[AsyncStm], AsyncOutcome[Value]], when: Condition | None, timeout: float | None
+    client: AsyncStore, work: Callable[[AsyncStm], AsyncOutcome[Value]], when: Condition | None, timeout: float | None
 ) -> Value:
     """See `AsyncClient.transact`."""
     attempts = AsyncAttempts(timeout)
@@ -159,7 +158,7 @@ async def run_transaction(
 
 
 async def update_key(
-    client: AsyncClient,
+    client: AsyncStore,
     key: Text,
     change: Callable[[KeyValue | None], AsyncOutcome[Text]],
     when: Condition | None,

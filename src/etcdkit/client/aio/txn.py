@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import is_read_only, txn_request
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
 
 Part = TypeVar("Part", Condition, Operation)
 
@@ -32,7 +30,7 @@ class AsyncTxn:
     ```
     """
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: AsyncStore) -> None:
         self._client = client
         self._conditions: tuple[Condition, ...] = ()
         self._then: tuple[Operation, ...] = ()

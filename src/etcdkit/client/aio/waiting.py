@@ -11,22 +11,20 @@ from __future__ import annotations
 from collections import deque
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError
+from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import sleep
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import explain, is_transient
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.request import txn_request
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.aio.lease import AsyncLease
-    from etcdkit.client.values import Event
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.client.values import Event
+from etcdkit.pb import rpc_pb2 as rpc
 
 # How often a waiter looks whether its lease still lives. That costs no request.
 LOOK_SECONDS: Final = 0.5
@@ -40,7 +38,7 @@ class AsyncWait:
     """`timeout`: seconds until it ends with TimeoutError(`text`); None: never. It also ends with `lease`."""
 
     def __init__(
-        self, client: AsyncClient, timeout: float | None = None, lease: AsyncLease | None = None, text: str = HELD_TEXT
+        self, client: AsyncStore, timeout: float | None = None, lease: AsyncLease | None = None, text: str = HELD_TEXT
     ) -> None:
         self._client = client
         self._lease = lease

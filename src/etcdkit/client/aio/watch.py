@@ -4,22 +4,19 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncHome
+from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.space import Space
 from etcdkit.client.values import Event
-
-if TYPE_CHECKING:
-    from etcdkit.client.aio.client import AsyncClient
-    from etcdkit.client.rpc.aio_watch import AsyncWatcher
-    from etcdkit.client.space import Space
 
 
 class AsyncWatch:
@@ -43,7 +40,7 @@ class AsyncWatch:
     """
 
     def __init__(
-        self, watcher: AsyncWatcher, space: Space, client: AsyncClient | None = None, *, resumes: bool = True
+        self, watcher: AsyncWatcher, space: Space, client: AsyncStore | None = None, *, resumes: bool = True
     ) -> None:
         if client is not None:
             watcher.supervise()

@@ -31,12 +31,12 @@ from etcdkit.base.version import VERSION
 from etcdkit.client.core.attempts import LIMITED_PAUSE_SECONDS, READ, WRITE, Attempts, reconnect_seconds
 from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, with_reason
 from etcdkit.client.core.token import Token
+from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors, method
 from etcdkit.client.rpc.aio_pool import AsyncConnection, AsyncPool
 from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
-from etcdkit.client.rpc.log import log_retry
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import is_read_only
 from etcdkit.pb import rpc_pb2 as rpc

@@ -7,18 +7,16 @@ import os
 import time
 from collections.abc import AsyncGenerator, Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 from weakref import WeakSet
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.channel import Channel, ClientStream
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.endpoint import Endpoint
-    from etcdkit.client.rpc.health import Health
 
 
 class Closable(Protocol):

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVE, KEEP_ALIVES_PER_TTL, Attempts
 from etcdkit.client.core.failure import Failure, classify, timeout_error
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.aio_caller import AsyncCaller
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio_caller import AsyncCaller
-    from etcdkit.transport.grpc.channel import ClientStream
+from etcdkit.transport.grpc.channel import ClientStream
 
 # A member gets at least so long for its answer before another one is asked.
 PATIENCE_SECONDS_MIN: Final = 1.0

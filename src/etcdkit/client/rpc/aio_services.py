@@ -8,18 +8,16 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable
 from contextlib import aclosing
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.client.core import attempts
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc import request as build
+from etcdkit.client.rpc.aio_caller import AsyncCaller
 from etcdkit.client.rpc.aio_renewal import AsyncRenewal
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.aio_caller import AsyncCaller
 
 
 class Kv:

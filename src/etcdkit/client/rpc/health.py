@@ -6,9 +6,9 @@ from collections.abc import Collection, Sequence
 from time import monotonic
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.client.rpc.log import logger
 from etcdkit.client.rpc.rotation import Rotation
 from etcdkit.transport.grpc.client_call import Address
 from etcdkit.transport.grpc.race import STAGGER_SECONDS

@@ -9,18 +9,16 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import MEMBER_FAULTS, classify
+from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors
-from etcdkit.client.rpc.log import log_retry
+from etcdkit.client.rpc.health import Health
+from etcdkit.client.rpc.pool import Connection, Pool
+from etcdkit.transport.grpc.blocking import BlockingCall
 from etcdkit.transport.grpc.client_call import Metadata, unary_result
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.health import Health
-    from etcdkit.client.rpc.pool import Connection, Pool
-    from etcdkit.transport.grpc.blocking import BlockingCall
 
 # How long one call is waited for before the next one gets its turn.
 TURN_SECONDS: Final = 0.02

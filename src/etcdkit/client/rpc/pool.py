@@ -6,18 +6,16 @@ import time
 from collections.abc import Collection, Iterator
 from contextlib import nullcontext
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.dialing import ANSWER_SECONDS, Dialing
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
 from etcdkit.transport.grpc.blocking import BlockingChannel, BlockingStream
 from etcdkit.transport.grpc.dial import NoPreface
 from etcdkit.transport.grpc.race import Attempt, Race
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.endpoint import Endpoint
-    from etcdkit.client.rpc.health import Health
 
 # A connection that was idle for so long is checked before it is used. The check takes about a millisecond.
 IDLE_SECONDS: Final = 0.05

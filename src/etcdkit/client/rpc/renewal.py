@@ -5,17 +5,15 @@ from __future__ import annotations
 
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVE, KEEP_ALIVES_PER_TTL, Attempts
 from etcdkit.client.core.failure import Failure, classify, timeout_error
 from etcdkit.client.rpc import method
+from etcdkit.client.rpc.caller import Caller
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.caller import Caller
-    from etcdkit.transport.grpc.blocking import BlockingStream
+from etcdkit.transport.grpc.blocking import BlockingStream
 
 # A member gets at least so long for its answer before another one is asked.
 PATIENCE_SECONDS_MIN: Final = 1.0

@@ -9,18 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.client.core import attempts
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc import request as build
+from etcdkit.client.rpc.caller import Caller
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.renewal import Renewal
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.caller import Caller
 
 
 class Kv:

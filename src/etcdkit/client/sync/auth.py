@@ -4,22 +4,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from etcdkit.client.rpc import method
 from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Permission, PermissionKind
 from etcdkit.pb import auth_pb2
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 
 class Auth:
     """`client.auth`. Before `enable` there must be a user `root` with the role `root`."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Store) -> None:
         self._client = client
 
     def enable(self) -> None:

@@ -23,8 +23,7 @@ from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
 from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
-from etcdkit.client.rpc.method import Answer, Method
+from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.auth import Auth
@@ -35,7 +34,7 @@ from etcdkit.client.sync.lock import Election, Lock
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
-from etcdkit.client.sync.pages import PAGE_KEYS, read_pages
+from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.sync.registration import Registration
 from etcdkit.client.sync.runtime import Connections, Outcome, Value
 from etcdkit.client.sync.semaphore import Semaphore
@@ -189,13 +188,7 @@ class Client:
         changes = client.watch(prefix="config/", since=revision + 1)
         ```
         """
-        revision = 0
-        found: list[KeyValue] = []
-        first, end = self.space.prefix(prefix)
-        for answer in read_pages(self, rpc.RangeRequest(key=first, range_end=end), timeout=timeout):
-            revision = revision or answer.header.revision
-            found += map(self.space.kv, answer.kvs)
-        return revision, found
+        return read_prefix(self, prefix, timeout=timeout)
 
     def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.

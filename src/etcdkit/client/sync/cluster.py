@@ -4,20 +4,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from etcdkit.client.rpc import method
+from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Member
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 
 class Cluster:
     """`client.cluster`. Ids are those of `Member.id`."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Store) -> None:
         self._client = client
 
     def members(self) -> list[Member]:

@@ -12,25 +12,23 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
 from etcdkit.client.errors import LeaseLost
-from etcdkit.client.log import LOG
+from etcdkit.client.log import logger
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
+from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
 from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.watch import Watcher
-    from etcdkit.client.sync.client import Client
 
 # Most holds are over sooner, and so cost no watch and no connection for it.
 WATCH_AFTER_SECONDS: Final = 0.2
@@ -48,7 +46,7 @@ def attempt_seconds(ttl: int) -> float:
 class Hold(ABC):
     """What one holder has."""
 
-    def __init__(self, client: Client, ttl: int, value: bytes = b"") -> None:
+    def __init__(self, client: Store, ttl: int, value: bytes = b"") -> None:
         self._client = client
         self._lease = Lease(client, ttl)
         self._key = b""  # with its namespace
@@ -126,10 +124,10 @@ class Hold(ABC):
                 try:
                     if self._wait_deleted(stopping) and not (stopping.is_set() or self.lost.is_set()):
                         if not self._deletes_key:
-                            LOG.warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
+                            logger().warning("%r is lost: its key was deleted, or the cluster was restored", self._key)
                         self.lost.set()
                 except EtcdError as error:
-                    LOG.debug("%r is not watched, trying again: %s", self._key, error.reason or error)
+                    logger().debug("%r is not watched, trying again: %s", self._key, error.reason or error)
         finally:
             if not stopping.is_set():
                 self.lost.set()  # the event loop ends before the hold

@@ -6,22 +6,20 @@ from __future__ import annotations
 import threading
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.failure import is_transient
-from etcdkit.client.log import LOG
+from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import to_number
 from etcdkit.client.sync.runtime import Background, Flag, detach, shielded, sleep
+from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
-    from etcdkit.client.sync.client import Client
 
 # The pause after a failed attempt.
 RETRY_SECONDS: Final = 0.5
@@ -46,7 +44,7 @@ class Lease:
     further block has a new lease, with a new `id` and a new `lost`.
     """
 
-    def __init__(self, client: Client | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
+    def __init__(self, client: Store | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
@@ -118,7 +116,7 @@ class Lease:
             while not stopping.wait_for(max(min(pause, lost.expires_at - monotonic()), 0.0)):
                 began_at = monotonic()
                 if began_at >= lost.expires_at:
-                    LOG.warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
+                    logger().warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
                 if lost.is_set():
                     return
                 if client is not self._client.rpc:  # it was closed, and has new connections
@@ -128,12 +126,12 @@ class Lease:
                 try:
                     answer = renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
-                    LOG.info("lease %x was not renewed: %s", number, error.reason or error)
+                    logger().info("lease %x was not renewed: %s", number, error.reason or error)
                     pause = min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
                 if answer.TTL <= 0:
                     if not lost.is_set():
-                        LOG.warning("lease %x is lost: it has expired or was revoked", number)
+                        logger().warning("lease %x is lost: it has expired or was revoked", number)
                     return
                 lost.expires_at = began_at + answer.TTL
                 pause = began_at + answer.TTL / KEEP_ALIVES_PER_TTL - monotonic()  # the answer may have taken long

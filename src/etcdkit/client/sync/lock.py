@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Generator, Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from etcdkit.client.deadlines import deadline_after, seconds_until, wait_seconds
 from etcdkit.client.errors import LeaseLost
@@ -19,12 +19,10 @@ from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.places import Place, follow_first, read_places
 from etcdkit.client.sync.runtime import Flag, current_caller
+from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.turns import Turns
 from etcdkit.client.sync.waiting import HELD_TEXT, Wait
 from etcdkit.client.values import KeyValue
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 
 class Lock:
@@ -43,7 +41,7 @@ class Lock:
     was paused. `lost` is set when the lock may have gone to another client, for example after a cut connection.
     """
 
-    def __init__(self, client: Client, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
+    def __init__(self, client: Store, name: Text, ttl: int, timeout: float | None, value: Text = b"") -> None:
         self._client = client
         self._name = client.space.key(name)
         self._ttl = ttl
@@ -182,7 +180,7 @@ class Election:
     ```
     """
 
-    def __init__(self, client: Client, name: Text) -> None:
+    def __init__(self, client: Store, name: Text) -> None:
         self._client = client
         self._name = name
         self._prefix = client.space.key(name) + b"/"

@@ -8,15 +8,12 @@ is over leaves it running, and the next caller waits for the same one.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import with_reason
-from etcdkit.client.rpc.caller import Login
+from etcdkit.client.rpc.caller import Caller, Login
 from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.caller import Caller
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0

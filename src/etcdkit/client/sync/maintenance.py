@@ -7,20 +7,19 @@ import hashlib
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.files import open_private
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.runtime import sync_file
+from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.client import RpcClient
-    from etcdkit.client.sync.client import Client
 
 # bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
 SECTOR_BYTES: Final = 512
@@ -64,7 +63,7 @@ def download_snapshot(
 class Maintenance:
     """`client.maintenance`. `endpoint` selects the member; without it the next one in turn answers."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Store) -> None:
         self._client = client
 
     def status(self, endpoint: str = "", *, timeout: float | None = USE_DEFAULT) -> Status:
@@ -154,7 +153,7 @@ class Maintenance:
         client.maintenance.move_leader(members[-1].id)
         ```
         """
-        members = self._client.cluster.members()
+        members = Cluster(self._client).members()
         status = self.status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)

@@ -19,23 +19,22 @@ from contextlib import suppress
 from inspect import iscoroutinefunction
 from itertools import groupby
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed, Unreachable
-from etcdkit.client.log import LOG
+from etcdkit.client.log import logger
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, range_request, txn_request, watch_request
+from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.sync.pages import read_prefix
 from etcdkit.client.sync.runtime import Background, Flag, resolve
+from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Event, KeyValue
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.watch import Watcher
-    from etcdkit.client.sync.client import Client
 
 # So often the cluster is asked for its revision, and it has so long to answer.
 PROBE_INTERVAL_SECONDS: Final = 1.5
@@ -71,7 +70,7 @@ class Mirror(Mapping[str, KeyValue]):
     It may change between two reads: `snapshot()`, `items()` and `values()` give all keys at one revision.
     """
 
-    def __init__(self, client: Client, prefix: Text, on_change: Callable[[list[Event]], object] | None = None) -> None:
+    def __init__(self, client: Store, prefix: Text, on_change: Callable[[list[Event]], object] | None = None) -> None:
         if iscoroutinefunction(on_change):
             raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
         self._client = client
@@ -94,7 +93,7 @@ class Mirror(Mapping[str, KeyValue]):
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the mirror is in a block already: read it as it is, or make one with client.mirror()")
         try:
-            revision, found = self._client.read_all(self._prefix)
+            revision, found = read_prefix(self._client, self._prefix)
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
@@ -335,7 +334,7 @@ class Mirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        found = self._client.scan(self._prefix, revision=revision, timeout=self._page_seconds)
+        _, found = read_prefix(self._client, self._prefix, revision=revision, timeout=self._page_seconds)
         if own != {self._name(kv): kv for kv in found}:
             raise _OtherHistory
         self._page_seconds = CATCH_UP_SECONDS
@@ -343,7 +342,7 @@ class Mirror(Mapping[str, KeyValue]):
     def _read_again(self, stopping: Flag) -> None:
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
-        revision, found = self._client.read_all(self._prefix, timeout=self._page_seconds)
+        revision, found = read_prefix(self._client, self._prefix, timeout=self._page_seconds)
         now = {self._name(kv): kv for kv in found}
         if stopping.is_set():
             return
@@ -383,14 +382,14 @@ class Mirror(Mapping[str, KeyValue]):
             try:
                 resolve(self._on_change(events))
             except Exception:
-                LOG.exception("on_change of the mirror of %r has failed", self._prefix)
+                logger().exception("on_change of the mirror of %r has failed", self._prefix)
 
     def _note(self, error: EtcdError | None) -> None:
         """Set `error`, and wake those who wait."""
         if error is None and self._error is not None:
-            LOG.info("the mirror of %r is current again", self._prefix)
+            logger().info("the mirror of %r is current again", self._prefix)
         elif error is not None and self._error is None and not isinstance(error, Closed):
-            LOG.warning("the mirror of %r is not kept current: %s", self._prefix, error)
+            logger().warning("the mirror of %r is not kept current: %s", self._prefix, error)
         with self._guard:
             changed, self._changed, self._error = self._changed, Flag(), error
         changed.set()

@@ -4,20 +4,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.space import Text
+from etcdkit.client.sync.store import Store
+from etcdkit.client.values import KeyValue
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 PAGE_KEYS: Final = 1_000
 
 
 def read_pages(
-    client: Client,
+    client: Store,
     request: rpc.RangeRequest,
     *,
     page: int = PAGE_KEYS,
@@ -39,3 +39,16 @@ def read_pages(
         else:
             request.key = answer.kvs[-1].key + b"\0"
         request.revision = request.revision or answer.header.revision
+
+
+def read_prefix(
+    client: Store, prefix: Text, *, revision: int = 0, timeout: float | None = USE_DEFAULT
+) -> tuple[int, list[KeyValue]]:
+    """Return a revision, by default the newest, and the keys as they were then."""
+    found: list[KeyValue] = []
+    first, end = client.space.prefix(prefix)
+    request = rpc.RangeRequest(key=first, range_end=end, revision=revision)
+    for answer in read_pages(client, request, timeout=timeout):
+        revision = revision or answer.header.revision
+        found += map(client.space.kv, answer.kvs)
+    return revision, found

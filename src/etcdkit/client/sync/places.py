@@ -9,19 +9,17 @@ from __future__ import annotations
 import re
 from collections.abc import Generator
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.client.errors import LeaseLost
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.sync.hold import Hold, attempt_seconds
+from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
+from etcdkit.client.values import KeyValue
 from etcdkit.client.writes import IDEMPOTENT_TXN
+from etcdkit.pb import kv_pb2
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
-    from etcdkit.client.values import KeyValue
-    from etcdkit.pb import kv_pb2
 
 # Each further page, which only other keys make necessary, is larger by the factor, up to the limit.
 PAGE_GROWTH: Final = 8
@@ -65,7 +63,7 @@ def read_places(
 class Place(Hold):
     """One of the first `limit` places."""
 
-    def __init__(self, client: Client, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
+    def __init__(self, client: Store, name: bytes, ttl: int, limit: int = 1, value: bytes = b"") -> None:
         super().__init__(client, ttl, value)
         self._prefix = name + b"/"
         self._limit = limit
@@ -93,7 +91,7 @@ class Place(Hold):
             wait.next_change()
 
 
-def follow_first(client: Client, prefix: bytes) -> Generator[KeyValue | None, None]:
+def follow_first(client: Store, prefix: bytes) -> Generator[KeyValue | None, None]:
     """Yield the first place, or None, and again after each change. The same may come twice in a row."""
     shown_prefix = prefix[len(client.space.namespace) :]
     with closing(Wait(client)) as wait:

@@ -5,30 +5,27 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound
-from etcdkit.client.log import LOG
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.log import logger
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
 
 
 class RegistrationHold(Hold):
     """The key with one lease."""
 
-    def __init__(self, client: Client, name: bytes, value: bytes, ttl: int) -> None:
+    def __init__(self, client: Store, name: bytes, value: bytes, ttl: int) -> None:
         super().__init__(client, ttl, value)
         self._name = name
 
     def _take(self, wait: Wait) -> tuple[bytes, int]:
-        revision = self._client.put(self._name, self._value, lease=self._lease, timeout=wait.request_seconds())
+        revision = self._client.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
         return self._client.space.key(self._name), revision
 
 
@@ -44,7 +41,7 @@ class Registration:
     client has written over it stays until that key is deleted.
     """
 
-    def __init__(self, client: Client, key: Text, value: Text, ttl: int) -> None:
+    def __init__(self, client: Store, key: Text, value: Text, ttl: int) -> None:
         self._client = client
         self._key = to_bytes(key)
         self._value = to_bytes(value)
@@ -94,7 +91,7 @@ class Registration:
             raise RuntimeError("the registration has not begun: update it in the block of client.register()")
         hold._value = self._value
         with suppress(LeaseNotFound):
-            hold._written_at = self._client.put(self._key, value, lease=hold._lease, timeout=timeout)
+            hold._written_at = self._client.put(self._key, value, lease=hold._lease.id, timeout=timeout)
             return
         hold.lost.set()
 
@@ -115,12 +112,12 @@ class Registration:
             try:
                 new = self._register(attempt_seconds(self._ttl))
             except EtcdError as error:
-                LOG.warning("%r is not registered, trying again: %s", self._key, error)
+                logger().warning("%r is not registered, trying again: %s", self._key, error)
                 stopping.wait_for(RETRY_SECONDS)
                 continue
             if not stopping.is_set():
                 self._hold = new
-                LOG.info("%r is registered again", self._key)
+                logger().info("%r is registered again", self._key)
                 if new._value != self._value:  # `update` was called meanwhile
                     new.lost.set()
             if stopping.is_set():  # the block has ended meanwhile, and may not have seen the new one

@@ -8,22 +8,20 @@ from __future__ import annotations
 import os
 import threading
 import time
-from collections.abc import Callable, Coroutine
-from contextlib import suppress
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Annotated, BinaryIO, Final, TypeVar
+from typing import Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.watch import Update
+from etcdkit.client.options import Options
 from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.watch import Watcher
-
-if TYPE_CHECKING:
-    from etcdkit.client.options import Options
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb import rpc_pb2 as rpc
 
 # `Background.stop` waits so long for the thread. If a member does not answer it, it ends later by itself.
 STOP_SECONDS: Final = 1.0
@@ -70,25 +68,16 @@ class OwnWatcher(Watcher):
         self._turn = threading.Lock()  # held by the thread that uses the connection
 
     def start(self, timeout: float | None = None) -> None:
-        self._take_turn(None)
-        try:
+        with self._own_turn(None):
             super().start(timeout)
-        finally:
-            self._end_turn()
 
     def next_update(self, timeout: float | None = None) -> Update:
-        self._take_turn(timeout)
-        try:
+        with self._own_turn(timeout):
             return super().next_update(timeout)
-        finally:
-            self._end_turn()
 
     def request_progress(self) -> None:
-        self._take_turn(None)
-        try:
+        with self._own_turn(None):
             super().request_progress()
-        finally:
-            self._end_turn()
 
     def close(self) -> None:
         """End the watch; a thread that reads it gets None. A forked process leaves that of its parent alone."""
@@ -100,16 +89,18 @@ class OwnWatcher(Watcher):
     def __del__(self) -> None:
         self._client.close()  # which sends nothing, so a forked process may do it, too
 
-    def _take_turn(self, timeout: float | None) -> None:
+    @contextmanager
+    def _own_turn(self, timeout: float | None) -> Iterator[None]:
         if self._pid != os.getpid():
             raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
         if not self._turn.acquire(timeout=-1 if timeout is None else timeout):
             raise TimeoutError("another thread reads the watch")
-
-    def _end_turn(self) -> None:
-        self._turn.release()
-        if self.is_closed:
-            self._disconnect()
+        try:
+            yield
+        finally:
+            self._turn.release()
+            if self.is_closed:
+                self._disconnect()
 
     def _disconnect(self) -> None:
         """Close the connection, unless a thread still uses it: that one does it at the end of its turn."""

@@ -9,22 +9,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import Compacted
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Conflict, LeaseLost
 from etcdkit.client.operations import Condition, IsHeld, delete, lease_id, mod, put
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import Text, to_bytes
+from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.runtime import Outcome, Value, resolve, sleep
+from etcdkit.client.sync.store import Store
+from etcdkit.client.sync.txn import Txn
 from etcdkit.client.values import KeyValue
 from etcdkit.pb import rpc_pb2 as rpc
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
-    from etcdkit.client.sync.lease import Lease
 
 # In each conflict another writer succeeds. So many in a row mean, for example, that the function writes the key itself.
 ATTEMPTS_MAX: Final = 1_000
@@ -63,7 +62,7 @@ class Attempts:
 class Stm:
     """The keys as one attempt of `client.transact` sees them: at one revision, and with its own writes."""
 
-    def __init__(self, client: Client, attempts: Attempts, when: Condition | None = None) -> None:
+    def __init__(self, client: Store, attempts: Attempts, when: Condition | None = None) -> None:
         self._client = client
         self._attempts = attempts
         self._fence = () if when is None else (when,)
@@ -127,13 +126,13 @@ class Stm:
     def _commit(self) -> bool:
         """Return False after a conflict. Raise if the caller's own condition does not hold."""
         if self._written:
-            txn = self._client.txn().when(*self._fence)
+            txn = Txn(self._client).when(*self._fence)
             txn.when(*(mod(key) == (found.mod_revision if found else 0) for key, found in self._read.items()))
             txn.then(*(put(key, kv.value, lease=kv.lease) if kv else delete(key) for key, kv in self._written.items()))
             if result := txn.commit(timeout=self._attempts.timeout):
                 self._written_at = result.revision
                 return True
-        if self._fence and not self._client.txn().when(*self._fence).commit(timeout=self._attempts.timeout):
+        if self._fence and not Txn(self._client).when(*self._fence).commit(timeout=self._attempts.timeout):
             if isinstance(self._fence[0], IsHeld):
                 raise LeaseLost("it is not held any more: nothing was written")
             raise Conflict("the condition does not hold: nothing was written")
@@ -141,7 +140,7 @@ class Stm:
 
 
 def run_transaction(
-    client: Client, work: Callable[[Stm], Outcome[Value]], when: Condition | None, timeout: float | None
+    client: Store, work: Callable[[Stm], Outcome[Value]], when: Condition | None, timeout: float | None
 ) -> Value:
     """See `Client.transact`."""
     attempts = Attempts(timeout)
@@ -160,7 +159,7 @@ def run_transaction(
 
 
 def update_key(
-    client: Client,
+    client: Store,
     key: Text,
     change: Callable[[KeyValue | None], Outcome[Text]],
     when: Condition | None,

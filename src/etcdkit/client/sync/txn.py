@@ -3,15 +3,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from etcdkit.client.operations import Condition, Operation, TxnResult
 from etcdkit.client.rpc import method
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import is_read_only, txn_request
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
+from etcdkit.client.sync.store import Store
 
 Part = TypeVar("Part", Condition, Operation)
 
@@ -33,7 +31,7 @@ class Txn:
     ```
     """
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Store) -> None:
         self._client = client
         self._conditions: tuple[Condition, ...] = ()
         self._then: tuple[Operation, ...] = ()

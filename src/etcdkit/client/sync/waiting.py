@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import deque
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.core.failure import explain, is_transient
@@ -21,13 +21,11 @@ from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import txn_request
 from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.runtime import sleep
-
-if TYPE_CHECKING:
-    from etcdkit.client.sync.client import Client
-    from etcdkit.client.sync.lease import Lease
-    from etcdkit.client.values import Event
-    from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.client.sync.store import Store
+from etcdkit.client.values import Event
+from etcdkit.pb import rpc_pb2 as rpc
 
 # How often a waiter looks whether its lease still lives. That costs no request.
 LOOK_SECONDS: Final = 0.5
@@ -41,7 +39,7 @@ class Wait:
     """`timeout`: seconds until it ends with TimeoutError(`text`); None: never. It also ends with `lease`."""
 
     def __init__(
-        self, client: Client, timeout: float | None = None, lease: Lease | None = None, text: str = HELD_TEXT
+        self, client: Store, timeout: float | None = None, lease: Lease | None = None, text: str = HELD_TEXT
     ) -> None:
         self._client = client
         self._lease = lease

@@ -5,22 +5,19 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
 from etcdkit.client.deadlines import deadline_after, seconds_until
 from etcdkit.client.errors import Closed
-from etcdkit.client.rpc.client import USE_DEFAULT
+from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.space import Space
 from etcdkit.client.sync.runtime import Home
+from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.turns import Turns
 from etcdkit.client.values import Event
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.watch import Watcher
-    from etcdkit.client.space import Space
-    from etcdkit.client.sync.client import Client
 
 
 class Watch:
@@ -43,7 +40,7 @@ class Watch:
     it is the revision before, so that such a watch repeats the transaction.
     """
 
-    def __init__(self, watcher: Watcher, space: Space, client: Client | None = None, *, resumes: bool = True) -> None:
+    def __init__(self, watcher: Watcher, space: Space, client: Store | None = None, *, resumes: bool = True) -> None:
         if client is not None:
             watcher.supervise()
         self._watcher = watcher
