@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from typing import Final
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
@@ -85,6 +86,9 @@ class MaintenanceApi:
         self._dispatcher.answer_later(call, self._move_leader_now(request.targetID, call.deadline))
 
     async def _move_leader_now(self, transferee: int, deadline: float | None) -> bytes:
+        if deadline is not None:
+            # On macOS, uvloop's clock also counts the time that the machine has slept.
+            deadline += asyncio.get_running_loop().time() - time.monotonic()
         await self._leadership.move_leader(transferee, deadline=deadline)
         return b""  # like etcd, no header in this response
 
