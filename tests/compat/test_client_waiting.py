@@ -143,6 +143,22 @@ def test_a_timeout_inside_an_old_member_is_a_timeout():
             client.put("a", "1")
 
 
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_a_login_and_a_write_pass_a_member_that_is_cut_off(is_ours, monkeypatch):
+    monkeypatch.setattr("etcdkit.client.rpc.health.Health.stagger_seconds", lambda *_: PATIENCE_SECONDS)
+    executable = "" if is_ours else str(reference_binary("etcd"))
+    with EtcdCluster(executable=executable, root_password="secret") as cluster:
+        leader = cluster.leader()
+        cut = next(member for member in cluster.members if member is not leader)
+        cut.cut()
+        wait_until(lambda: not metric(cut, "etcd_server_has_leader"), "it has no leader")
+        for endpoints in ([cut.endpoint, leader.endpoint], [leader.endpoint, cut.endpoint]):
+            with Client(endpoints, timeout=PATIENCE_SECONDS, **ROOT) as client:
+                client.put("a", "1")
+                version = client.get("a").version
+        assert version == 2
+
+
 def test_all_go_on_beside_a_member_that_hangs(half, monkeypatch):
     """Without pings, and with all streams and connections at that member."""
     monkeypatch.setattr("etcdkit.client.options.PING_SECONDS", 1e6)

@@ -18,6 +18,8 @@ from etcdkit.base.errors import (
     NoLeader,
     NotSupportedForLearner,
 )
+from etcdkit.client.core.failure import explain
+from etcdkit.client.errors import NotSent
 from etcdkit.client.rpc import AsyncRpcClient, RpcClient, method
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as rpc
@@ -220,6 +222,26 @@ def test_a_write_is_never_sent_twice(run, member):
     with pytest.raises(EtcdError) as late:
         run([silent, other], lambda client: client.kv.put(b"a", timeout=0.5))
     assert (late.value.code, other.requests) == (DEADLINE_EXCEEDED, 0)
+
+
+def without_leader(call):
+    """As a member does: it holds a request, unless that asks for a leader."""
+    if call.metadata(b"hasleader") == b"true":
+        call.fail(NoLeader.code, NoLeader.text)
+
+
+@pytest.mark.usefixtures("in_order")
+def test_a_write_goes_from_member_to_member_until_one_has_a_leader(run, member):
+    cut_off, electing, reports = member(*[without_leader] * 99), member(*[without_leader] * 5), []
+    run([cut_off, electing], put, report=lambda *failure: reports.append(failure))
+    assert cut_off.requests > 0 and (electing.requests, reports) == (6, [])
+
+
+def test_a_write_that_finds_no_leader_was_not_sent(run, member, monkeypatch):
+    monkeypatch.setattr("etcdkit.client.core.attempts.SAME_DEADLINE_SECONDS", PATIENCE_SECONDS)
+    with pytest.raises(EtcdError) as late:
+        run([member(without_leader), member(without_leader)], put)
+    assert (type(explain(late.value, is_write=True)), late.value.reason) == (NotSent, NoLeader.text)
 
 
 def test_a_read_ends_with_its_time_if_all_are_silent(run, member):
