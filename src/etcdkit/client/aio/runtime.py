@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import weakref
+from asyncio import sleep as sleep
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from math import inf
@@ -221,10 +222,6 @@ def detach(work: Callable[[], Coroutine[None, None, None]]) -> asyncio.Task[None
     _SHIELDED.add(task)
     task.add_done_callback(_SHIELDED.discard)
     return task
-
-
-async def sleep(seconds: float) -> None:
-    await asyncio.sleep(seconds)
 
 
 async def sync_file(file: BinaryIO) -> None:

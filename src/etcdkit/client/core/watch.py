@@ -181,15 +181,10 @@ class WatchState:
         if self._fragments is not None:
             self._fragments.events.extend(response.events)
             self._fragments.header.CopyFrom(response.header)
-            whole = self._fragments
-        else:
-            whole = response
-        if response.fragment:
-            self._fragments = whole
-            return None
-        self._fragments = None
-        whole.fragment = False
-        return whole
+            self._fragments.fragment = response.fragment
+            response = self._fragments
+        self._fragments = response if response.fragment else None
+        return None if response.fragment else response
 
 
 def _is_other_history(header: rpc.ResponseHeader, known: rpc.ResponseHeader | None) -> bool:

@@ -296,9 +296,9 @@ class AsyncCaller:
             from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
 
             attempts.is_unsent = False  # the error is that of only one of its calls
-            read = AsyncHedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
+            read = AsyncHedgedRead(self, target.path, body, deadline, patience)
             try:
-                answer = await read.finish(connection, call)
+                answer = await read.finish(connection, call, metadata)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise

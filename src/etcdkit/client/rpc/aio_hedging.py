@@ -35,34 +35,24 @@ class Members(Protocol):
 class AsyncHedgedRead:
     """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
 
-    def __init__(
-        self,
-        client: Members,
-        path: bytes,
-        body: bytes,
-        metadata: Metadata,
-        *,
-        deadline: float | None,
-        patience: float,
-    ) -> None:
+    def __init__(self, client: Members, path: bytes, body: bytes, deadline: float | None, patience: float) -> None:
         self._client = client
         self._path = path
         self._body = body
-        self._metadata = metadata
         self._deadline = deadline
         self._end = inf if deadline is None else deadline
         self._patience = patience
         self._calls: dict[AsyncConnection, ClientCall] = {}  # in the order of their starts
         self._ask_at = 0.0
 
-    async def finish(self, connection: AsyncConnection, call: ClientCall) -> bytes:
+    async def finish(self, connection: AsyncConnection, call: ClientCall, metadata: Metadata) -> bytes:
         """Return the first answer. Raise EtcdError for a refusal, or if all calls have failed."""
         self._calls[connection] = call
-        log_retry(self._path, _silence(connection))
+        log_retry(self._path, errors.wait_error(None, [connection.endpoint]))
         try:
             while True:
                 if self._ask_at <= monotonic() < self._end:
-                    await self._ask_another(connection.place)
+                    await self._ask_another(connection.place, metadata)
                 for asked, running in list(self._calls.items()):
                     if await running.wait(monotonic() + TURN_SECONDS) and (answer := self._take(asked)) is not None:
                         return answer
@@ -70,13 +60,13 @@ class AsyncHedgedRead:
             for running in self._calls.values():
                 running.cancel()
 
-    async def _ask_another(self, after: int) -> None:
+    async def _ask_another(self, after: int, metadata: Metadata) -> None:
         self._ask_at = monotonic() + self._patience
         busy = [connection.place for connection in self._calls]
         found = await self._client.pool.dial(after, min(self._ask_at, self._end), busy)
         if found is not None and not isinstance(found, EtcdError):
             try:
-                self._calls[found] = await found.channel.begin(self._path, self._body, self._deadline, self._metadata)
+                self._calls[found] = await found.channel.begin(self._path, self._body, self._deadline, metadata)
             except EtcdError as error:
                 self._client.note_failure(found, error)
 
@@ -92,10 +82,6 @@ class AsyncHedgedRead:
                 return None
             raise
         for slow in earlier:
-            self._client.health.note_failure(slow.place, _silence(slow))
+            self._client.health.note_failure(slow.place, errors.wait_error(None, [slow.endpoint]))
         self._client.health.note_success(connection.place)
         return answer
-
-
-def _silence(connection: AsyncConnection) -> EtcdError:
-    return errors.wait_error(None, [connection.endpoint])

@@ -20,11 +20,13 @@ from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.pb import rpc_pb2 as rpc
 
 
-class Kv:
-    """Keys and values."""
-
+class _Service:
     def __init__(self, client: AsyncCaller) -> None:
         self._client = client
+
+
+class Kv(_Service):
+    """Keys and values."""
 
     async def get(self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
         """Read a key or a range; options: see `request.range_request`."""
@@ -75,11 +77,8 @@ class Kv:
         return await self._client.call(method.KV_COMPACT, request, timeout)
 
 
-class Leases:
+class Leases(_Service):
     """Leases: when a lease expires or is revoked, its keys are deleted."""
-
-    def __init__(self, client: AsyncCaller) -> None:
-        self._client = client
 
     async def grant(
         self, ttl: int, lease_id: int = 0, *, timeout: float | None = USE_DEFAULT
@@ -124,11 +123,8 @@ class Leases:
                 await self._client.pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
 
 
-class Cluster:
+class Cluster(_Service):
     """The members of the cluster."""
-
-    def __init__(self, client: AsyncCaller) -> None:
-        self._client = client
 
     async def member_list(
         self, *, linearizable: bool = True, timeout: float | None = USE_DEFAULT
@@ -158,11 +154,8 @@ class Cluster:
         return await self._client.call(method.CLUSTER_MEMBER_PROMOTE, rpc.MemberPromoteRequest(ID=member_id), timeout)
 
 
-class Maintenance:
+class Maintenance(_Service):
     """Requests to one member: the next endpoint in turn. To select a member, use a client with only its endpoint."""
-
-    def __init__(self, client: AsyncCaller) -> None:
-        self._client = client
 
     async def status(self, *, timeout: float | None = USE_DEFAULT) -> rpc.StatusResponse:
         return await self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), timeout)
@@ -215,11 +208,8 @@ class Maintenance:
                 yield rpc.SnapshotResponse.FromString(message)
 
 
-class Auth:
+class Auth(_Service):
     """Users, roles and authentication. The client itself authenticates if it was given a user."""
-
-    def __init__(self, client: AsyncCaller) -> None:
-        self._client = client
 
     async def authenticate(
         self, name: bytes, password: bytes, *, timeout: float | None = USE_DEFAULT

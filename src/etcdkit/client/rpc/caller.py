@@ -295,9 +295,9 @@ class Caller:
             from etcdkit.client.rpc.hedging import HedgedRead
 
             attempts.is_unsent = False  # the error is that of only one of its calls
-            read = HedgedRead(self, target.path, body, metadata, deadline=deadline, patience=patience)
+            read = HedgedRead(self, target.path, body, deadline, patience)
             try:
-                answer = read.finish(connection, call)
+                answer = read.finish(connection, call, metadata)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise

@@ -8,15 +8,13 @@ anything else                         > "rpc error: code = Unavailable desc = ..
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, INVALID_ARGUMENT, UNAVAILABLE, EtcdError
 from etcdkit.client.core.failure import CANCELED_TEXT, CLOSED_REASON, RPC_PREFIX, find_class, timeout_error, with_reason
+from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.dial.reasons import grpc_dial_text, handshake_reason, is_from_openssl
 from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT
-
-if TYPE_CHECKING:
-    from etcdkit.client.rpc.endpoint import Endpoint
 
 # The error of the first call if a client has no endpoints.
 NO_ENDPOINTS_TEXT: Final = "etcdclient: no available endpoints"

@@ -32,7 +32,6 @@ class Health:
                 self.endpoints.append(endpoint)
         self._rotation = Rotation(len(self.endpoints))
         self._failing: set[int] = set()  # logged as failed, and not yet as back
-        self._unproven: set[int] = set()  # have answered no call since they failed
 
     def next(self) -> int:
         """Return the place whose turn it is. Raise InvalidEndpoint if there is none."""
@@ -52,7 +51,6 @@ class Health:
 
     def note_failure(self, at: int, error: EtcdError) -> None:
         self._rotation.note_failure(at, monotonic())
-        self._unproven.add(at)
         if at not in self._failing:
             self._failing.add(at)
             logger().warning("endpoint %s failed: %s", self.endpoints[at].shown, error.reason or error.text)
@@ -64,7 +62,5 @@ class Health:
             logger().info("endpoint %s is back", self.endpoints[at].shown)
 
     def note_success(self, at: int) -> None:
-        if at in self._unproven:
-            self._unproven.remove(at)
-            self._rotation.note_success(at)
-            self.note_connected(at)
+        self._rotation.note_success(at)
+        self.note_connected(at)

@@ -21,11 +21,13 @@ from etcdkit.client.rpc.renewal import Renewal
 from etcdkit.pb import rpc_pb2 as rpc
 
 
-class Kv:
-    """Keys and values."""
-
+class _Service:
     def __init__(self, client: Caller) -> None:
         self._client = client
+
+
+class Kv(_Service):
+    """Keys and values."""
 
     def get(self, key: bytes, *, timeout: float | None = USE_DEFAULT, **options: Any) -> rpc.RangeResponse:
         """Read a key or a range; options: see `request.range_request`."""
@@ -74,11 +76,8 @@ class Kv:
         return self._client.call(method.KV_COMPACT, request, timeout)
 
 
-class Leases:
+class Leases(_Service):
     """Leases: when a lease expires or is revoked, its keys are deleted."""
-
-    def __init__(self, client: Caller) -> None:
-        self._client = client
 
     def grant(self, ttl: int, lease_id: int = 0, *, timeout: float | None = USE_DEFAULT) -> rpc.LeaseGrantResponse:
         return self._client.call(method.LEASE_GRANT, rpc.LeaseGrantRequest(TTL=ttl, ID=lease_id), timeout)
@@ -121,11 +120,8 @@ class Leases:
                 self._client.pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
 
 
-class Cluster:
+class Cluster(_Service):
     """The members of the cluster."""
-
-    def __init__(self, client: Caller) -> None:
-        self._client = client
 
     def member_list(self, *, linearizable: bool = True, timeout: float | None = USE_DEFAULT) -> rpc.MemberListResponse:
         request = rpc.MemberListRequest(linearizable=linearizable)
@@ -153,11 +149,8 @@ class Cluster:
         return self._client.call(method.CLUSTER_MEMBER_PROMOTE, rpc.MemberPromoteRequest(ID=member_id), timeout)
 
 
-class Maintenance:
+class Maintenance(_Service):
     """Requests to one member: the next endpoint in turn. To select a member, use a client with only its endpoint."""
-
-    def __init__(self, client: Caller) -> None:
-        self._client = client
 
     def status(self, *, timeout: float | None = USE_DEFAULT) -> rpc.StatusResponse:
         return self._client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), timeout)
@@ -208,11 +201,8 @@ class Maintenance:
                 yield rpc.SnapshotResponse.FromString(message)
 
 
-class Auth:
+class Auth(_Service):
     """Users, roles and authentication. The client itself authenticates if it was given a user."""
-
-    def __init__(self, client: Caller) -> None:
-        self._client = client
 
     def authenticate(
         self, name: bytes, password: bytes, *, timeout: float | None = USE_DEFAULT

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 import threading
-import time
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from math import inf
 from time import monotonic
+from time import sleep as sleep
 from typing import Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
@@ -258,10 +258,6 @@ def detach(work: Callable[[], None]) -> None:
     """Start clean-up work for which the caller need not wait. It ends with the process."""
     with suppress(RuntimeError):  # the interpreter ends
         threading.Thread(target=work, daemon=True).start()
-
-
-def sleep(seconds: float) -> None:
-    time.sleep(seconds)
 
 
 def sync_file(file: BinaryIO) -> None:
