@@ -329,12 +329,9 @@ def test_a_wrong_type_is_refused_and_nothing_is_written(other):
             lambda: other.queue("q").put(None),
             lambda: other.register("a", None),
             lambda: other.election("e").campaign(None),
-            lambda: other.lease(None),
-            lambda: other.grant_lease(None),
             lambda: other.watch("a", since=True),
             lambda: other.txn().when(put("a", "2")),
             lambda: other.txn().then(exists("a")),
-            lambda: bool(other.txn().then(put("a", "2"))),
             lambda: put("a", None),
             lambda: value("a") == 1,
             lambda: mod("a") == "1",
@@ -343,6 +340,16 @@ def test_a_wrong_type_is_refused_and_nothing_is_written(other):
             with pytest.raises(TypeError):
                 call()
     assert [(found.name, found.mod_revision) for found in other.scan()] == [("a", revision)]
+
+
+def test_doubtful_calls_of_an_earlier_release_work_with_a_warning(other):
+    with pytest.warns(UserWarning, match="always true"):
+        assert (other.txn().then(put("a", "1")) or other.txn()).commit()
+    assert other.get("a").text == "1"
+    with pytest.warns(UserWarning, match="shortest TTL"):
+        assert other.grant_lease(None)
+    with pytest.warns(UserWarning, match="shortest TTL"), other.lease(None) as lease:
+        assert lease.ttl > 0
 
 
 @in_loop

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeVar
@@ -97,7 +98,7 @@ def make_options(
     if ca or cert or is_insecure:
         context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(context is not None) for each in endpoints if each):
-        raise ValueError("key is given without cert, so the connection would have no TLS")
+        warnings.warn("key is given without cert: it is ignored, and the connection has no TLS", stacklevel=3)
     return Options(
         endpoints=tuple(endpoint for endpoint in endpoints if endpoint),
         user=name,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from typing import TYPE_CHECKING
 
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
@@ -27,6 +28,13 @@ def to_number(number: int, what: str) -> int:
     if isinstance(number, bool) or not hasattr(number, "__index__"):
         raise TypeError(f"{what} must be an integer, not {type(number).__name__}")
     return number
+
+
+def to_ttl(ttl: int | None) -> int:
+    if ttl is None:
+        warnings.warn("ttl=None gives the cluster's shortest TTL, not an endless lease: pass seconds", stacklevel=3)
+        return 0
+    return to_number(ttl, "ttl")
 
 
 class Space:

@@ -31,8 +31,8 @@ def locked(tmp_path):
     return files
 
 
-def test_a_key_without_a_certificate_does_not_connect_without_tls(locked):
-    with pytest.raises(ValueError, match="key is given without cert"):
+def test_a_key_without_a_certificate_warns_that_there_is_no_tls(locked):
+    with pytest.warns(UserWarning, match="key is given without cert"):
         Client("unix:none", key=str(locked.key))
 
 

@@ -39,7 +39,7 @@ from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
 from etcdkit.client.values import Event, KeyValue, Order
 from etcdkit.client.writes import GRANT, REVOKE, is_write
 from etcdkit.pb import rpc_pb2 as rpc
@@ -360,7 +360,7 @@ class AsyncClient:
         await client.put("sessions/anna", "logged in", lease=session)
         ```
         """
-        return (await self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_number(ttl, "ttl")), timeout=timeout)).ID
+        return (await self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
     async def renew_lease(self, lease: AsyncLease | int, *, timeout: float | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.

@@ -16,7 +16,7 @@ from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
-from etcdkit.client.space import to_number
+from etcdkit.client.space import to_ttl
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -51,7 +51,7 @@ class AsyncLease:
         self._end_seconds = END_SECONDS
         self._renewing: AsyncBackground | None = None
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
-        self.ttl = to_number(ttl, "ttl")  # seconds; the cluster may choose a longer time
+        self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
         self.lost = AsyncFlag()
 
     async def __aenter__(self) -> AsyncLease:

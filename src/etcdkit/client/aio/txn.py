@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from typing import TypeVar
 
 from etcdkit.client.aio.store import AsyncStore
@@ -37,7 +38,8 @@ class AsyncTxn:
         self._otherwise: tuple[Operation, ...] = ()
 
     def __bool__(self) -> bool:
-        raise TypeError("a transaction has no result before it is sent: call commit()")
+        warnings.warn("a transaction is always true: call commit() to send it and get its result", stacklevel=2)
+        return True
 
     def when(self, *conditions: Condition) -> AsyncTxn:
         """Add conditions; all of them must hold.

@@ -25,7 +25,7 @@ from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
-from etcdkit.client.space import Text, to_bytes, to_number
+from etcdkit.client.space import Text, to_bytes, to_number, to_ttl
 from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
@@ -347,7 +347,7 @@ class Client:
         client.put("sessions/anna", "logged in", lease=session)
         ```
         """
-        return (self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_number(ttl, "ttl")), timeout=timeout)).ID
+        return (self.call(GRANT, rpc.LeaseGrantRequest(TTL=to_ttl(ttl)), timeout=timeout)).ID
 
     def renew_lease(self, lease: Lease | int, *, timeout: float | None = USE_DEFAULT) -> int:
         """Let the time of a lease begin again; return its seconds. Raise LeaseNotFound if it has ended.

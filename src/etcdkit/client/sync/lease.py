@@ -15,7 +15,7 @@ from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
-from etcdkit.client.space import to_number
+from etcdkit.client.space import to_ttl
 from etcdkit.client.sync.runtime import Background, Flag, detach, shielded, sleep
 from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import GRANT, REVOKE
@@ -52,7 +52,7 @@ class Lease:
         self._end_seconds = END_SECONDS
         self._renewing: Background | None = None
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
-        self.ttl = to_number(ttl, "ttl")  # seconds; the cluster may choose a longer time
+        self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
         self.lost = Flag()
 
     def __enter__(self) -> Lease:

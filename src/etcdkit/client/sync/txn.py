@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import warnings
 from typing import TypeVar
 
 from etcdkit.client.operations import Condition, Operation, TxnResult
@@ -38,7 +39,8 @@ class Txn:
         self._otherwise: tuple[Operation, ...] = ()
 
     def __bool__(self) -> bool:
-        raise TypeError("a transaction has no result before it is sent: call commit()")
+        warnings.warn("a transaction is always true: call commit() to send it and get its result", stacklevel=2)
+        return True
 
     def when(self, *conditions: Condition) -> Txn:
         """Add conditions; all of them must hold.
