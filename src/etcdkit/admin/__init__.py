@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
     from etcdkit.admin.errors import AdminError as AdminError
     from etcdkit.admin.point_in_time import PointInTime as PointInTime
+    from etcdkit.admin.restoration import RestoreReport as RestoreReport
     from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
     from etcdkit.admin.restoration import restore as restore
     from etcdkit.admin.rolling_defrag import defragment as defragment
@@ -29,6 +30,7 @@ _MODULES = {
     "AdminLog": "access",
     "BackupSettings": "backup.saver",
     "PointInTime": "point_in_time",
+    "RestoreReport": "restoration",
     "RestoreSettings": "restoration",
     "defragment": "rolling_defrag",
     "diagnose": "doctor.diagnosis",
@@ -38,6 +40,10 @@ _MODULES = {
     "usage": "store_usage",
     "verify_archive": "archive.verify",
 }
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *_MODULES})
 
 
 def __getattr__(name: str) -> object:

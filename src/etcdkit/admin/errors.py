@@ -11,6 +11,12 @@ from etcdkit.base.errors import EtcdError
 class AdminError(Exception):
     """An operation has failed; `str()` says why."""
 
+    command_text = ""  # the same with flags in place of Python's arguments, if that differs
+
+
+class InvalidSetting(AdminError, ValueError):
+    """An argument or a setting is wrong."""
+
 
 class FileError(AdminError):
     """A file of a backup folder cannot be read or written."""

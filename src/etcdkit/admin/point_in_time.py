@@ -35,7 +35,8 @@ from etcdkit.admin.archive.overview import describe_history
 from etcdkit.admin.archive.replay import ArchiveReplay
 from etcdkit.admin.archive.timeline import check_is_covered, describe_doubt, format_time, read_noted, read_records
 from etcdkit.admin.archive.verify import TIMES_BUCKET, ArchiveDamaged, verify_archive
-from etcdkit.admin.errors import AdminError, file_errors
+from etcdkit.admin.arguments import naming_arguments
+from etcdkit.admin.errors import AdminError, InvalidSetting, file_errors
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
@@ -51,20 +52,23 @@ class PointInTime:
     revision: int = 0
     history: int | None = None
 
+    @naming_arguments()
     def __post_init__(self) -> None:
+        if not isinstance(self.at, datetime | None):
+            raise ValueError(f"`at` must be a datetime, not {type(self.at).__name__}")
         if self.at is not None and (self.revision or self.at.tzinfo is None):
             raise ValueError("`at` needs a time zone, and no `revision` beside it")
         if self.revision < 0:
-            raise ValueError("--revision must not be negative")
+            raise InvalidSetting("--revision must not be negative")
 
 
 def check_is_whole(path: str) -> None:
     """Raise AdminError if the argument of a plain restore is an incremental archive, or a folder of archives."""
     with suppress(OSError):
         if list_archives(Path(path)) and not os.path.exists(os.path.join(path, "member")):
-            raise AdminError(f"{path} is a folder of archives: `etcdutl snapshot restore` needs --at or --revision")
+            raise InvalidSetting(f"{path} is a folder of archives: `etcdutl snapshot restore` needs --at or --revision")
     if is_incremental(path):
-        raise AdminError("this archive has only what changed: restore its folder, with --at or --revision")
+        raise InvalidSetting("this archive has only what changed: restore its folder, with --at or --revision")
 
 
 def is_incremental(path: str) -> bool:

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import os
 from contextlib import nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, report_of
-from etcdkit.admin.errors import AdminError, InvalidDatabase, reason_of
+from etcdkit.admin.arguments import naming_arguments
+from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.urls import UrlError, parse_urls
@@ -23,6 +24,7 @@ from etcdkit.embed.settings.initial_cluster import check_initial_cluster
 from etcdkit.server.bootstrap import from_snapshot
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
 from etcdkit.storage.bolt.pages import BoltError
 
@@ -45,6 +47,37 @@ class RestoreSettings:
     apply_uncertain: bool = False
 
 
+@dataclass(kw_only=True)
+class RestoreReport:
+    """What a restore has found out about its source. All of it is empty for a sound snapshot."""
+
+    notes: list[str] = field(default_factory=list)  # what the data of a stopped member was made of
+    missing: list[str] = field(default_factory=list)  # writes that are lost
+    uncertain: list[str] = field(default_factory=list)  # what may be lost or different
+    has_unapplied: bool = False  # `apply_uncertain` would apply more of the log
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the source shows no sign of a lost or changed write."""
+        return not (self.missing or self.uncertain or self.has_unapplied)
+
+
+class _ArchiveLog(AdminLog):
+    """Each warning about archives is a doubt about the result, so it also goes into the report."""
+
+    def __init__(self, log: AdminLog) -> None:
+        self._log = log
+        self.warnings: list[str] = []
+
+    def info(self, text: str) -> None:
+        self._log.info(text)
+
+    def warn(self, text: str) -> None:
+        self.warnings.append(text)
+        self._log.warn(text)
+
+
+@naming_arguments()
 def restore(
     source: str | Path,
     data_dir: str | Path,
@@ -52,23 +85,28 @@ def restore(
     *,
     point: PointInTime | None = None,
     log: AdminLog = DEFAULT_LOG,
-) -> None:
+) -> RestoreReport:
     """Make a data directory of a snapshot, a stopped member, or a `point` in a folder of archives. Raise AdminError."""
     source, data_dir = str(source), str(data_dir)
     if not data_dir:
         raise ValueError("data_dir must not be empty")
+    if settings.bump_revision < 0:
+        raise InvalidSetting("bump_revision must not be negative")
     if point is None:
         check_is_whole(source)
     check_not_left_behind(source)
     new_cluster = _plan(settings)
     wal_dir = settings.wal_dir or os.path.normpath(os.path.join(data_dir, "member", "wal"))
     _check_folders(data_dir, wal_dir)
-    with snapshot_at(Path(source), point, Path(data_dir), log) if point else nullcontext(source) as snapshot:
+    archive_log = _ArchiveLog(log)
+    with snapshot_at(Path(source), point, Path(data_dir), archive_log) if point else nullcontext(source) as snapshot:
         snap_dir = os.path.normpath(os.path.join(data_dir, "member", "snap"))
         places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
         log.step("restoring snapshot", places)
-        _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
+        report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
         log.step("restored snapshot", places)
+    report.uncertain += archive_log.warnings
+    return report
 
 
 def _plan(settings: RestoreSettings) -> NewCluster:
@@ -81,7 +119,7 @@ def _plan(settings: RestoreSettings) -> NewCluster:
         )
         urls_by_name = check_initial_cluster(config)
     except (UrlError, StartError) as error:
-        raise AdminError(str(error).removeprefix(START_PREFIX)) from None
+        raise InvalidSetting(str(error).removeprefix(START_PREFIX)) from None
     return plan_new_cluster(urls_by_name, settings.name, settings.initial_cluster_token)
 
 
@@ -98,7 +136,16 @@ def _check_folders(data_dir: str, wal_dir: str) -> None:
 
 def _write(
     snapshot: str, data_dir: Path, wal_dir: Path, new_cluster: NewCluster, settings: RestoreSettings, log: AdminLog
-) -> None:
+) -> RestoreReport:
+    report = RestoreReport()
+
+    def note_rescued(rescued: Rescued) -> None:
+        report.notes += rescued.notes
+        report.missing += rescued.missing
+        report.uncertain += rescued.uncertain
+        report.has_unapplied = rescued.has_unapplied
+        log.rescued(report_of(rescued))
+
     def log_bump(latest: int, raised: int) -> None:
         fields = {"latest-revision": latest, "bump-amount": raised - latest, "new-latest-revision": raised}
         log.step("bumping latest revision", fields)
@@ -117,7 +164,7 @@ def _write(
             check_hash=not settings.skip_hash_check,
             bump_revision=settings.bump_revision,
             on_bump=log_bump,
-            on_rescued=lambda rescued: log.rescued(report_of(rescued)),
+            on_rescued=note_rescued,
             source_wal_dir=Path(settings.from_wal_dir) if settings.from_wal_dir else None,
             apply_uncertain=settings.apply_uncertain,
             on_database=lambda: log.step("Trimming membership information from the backend...", {}),
@@ -130,3 +177,4 @@ def _write(
     except OSError as error:
         step = "open" if error.filename == snapshot else "mkdir"
         raise AdminError(f"{step} {error.filename}: {reason_of(error)}") from None
+    return report

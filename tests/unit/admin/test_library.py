@@ -52,7 +52,12 @@ def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
         found = admin.diagnose(client, skip="syncs,certificates")
         assert [finding.check for finding in found.findings] == ["quorum"]
 
-    admin.restore(folder, tmp_path / "data", point=admin.PointInTime())
+        with server.client(password="wrong") as stranger, pytest.raises(admin.AdminError, match="ID or password$"):
+            admin.save_archives(stranger, tmp_path / "refused")
+
+    with pytest.raises(ValueError, match=r"restore\(\) needs point.at or point.revision$"):
+        admin.restore(folder, tmp_path / "data")
+    assert admin.restore(folder, tmp_path / "data", point=admin.PointInTime()).is_complete
     assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"shop/name", b"shop/price"]
     with pytest.raises(admin.AdminError, match="not in the archives"):
         admin.restore(folder, tmp_path / "other", point=admin.PointInTime(revision=revision + 1))

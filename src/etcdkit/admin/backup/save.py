@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog, ClusterAccess, access_of
 from etcdkit.admin.archive.folder import Archive
+from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.folder import FOLDER_MODE, LISTED_FOLDER_MODE, BackupFolder
 from etcdkit.admin.backup.incremental import IncrementalSaver
 from etcdkit.admin.backup.saver import AFTER_SAVE, METRICS_NAME, RETRY_SECONDS, BackupSettings, Saver, seconds_until_due
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
 
 
+@naming_arguments()
 def save_archives(
     client: Client | ClusterAccess,
     folder: str | Path,

@@ -17,14 +17,16 @@ from etcdkit.admin.access import HEALTH_KEY, AdminLog, ClusterAccess
 from etcdkit.admin.archive.folder import FIRST_REVISION, Archive, is_pending
 from etcdkit.admin.archive.lineage import ENDED, SAME, LineageVerdict, compare
 from etcdkit.admin.archive.verify import ArchiveDamaged, ArchiveSummary, verify_archive
+from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.backup.after_save import AfterSave
 from etcdkit.admin.backup.download import download
 from etcdkit.admin.backup.folder import BackupFolder, replace_text, reported
 from etcdkit.admin.backup.metrics import METRICS_MODE, format_metrics
 from etcdkit.admin.backup.retention import Retention
 from etcdkit.admin.backup.v2_keys import warn_of_v2_keys
-from etcdkit.admin.errors import AdminError, FileError, reason_of
+from etcdkit.admin.errors import AdminError, FileError, InvalidSetting, reason_of
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import is_transient
 
 METRICS_NAME: Final = "etcd_backup.prom"
 FULL_PART: Final = "full"
@@ -51,9 +53,10 @@ class BackupSettings:
     metrics_file: str = ""
     allow_offline_stop: bool = False
 
+    @naming_arguments()
     def __post_init__(self) -> None:
         if min(self.every, self.full_every, self.keep) < 0:
-            raise ValueError("--every, --full-every and --keep must not be negative")
+            raise InvalidSetting("--every, --full-every and --keep must not be negative")
 
     @property
     def retention(self) -> Retention:
@@ -171,7 +174,8 @@ class Saver:
                     client.kv.get(HEALTH_KEY)
                 download(self.access, self.log, endpoint, str(part), self.access.dial_seconds)
             except EtcdError as error:
-                failure = AdminError(f"{endpoint}: {error} ({WITHOUT_MAJORITY})")
+                hint = f" ({WITHOUT_MAJORITY})" if is_transient(error) else ""
+                failure = AdminError(f"{endpoint}: {error}{hint}")
             except AdminError as error:
                 failure = error
             else:

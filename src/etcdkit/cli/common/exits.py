@@ -41,10 +41,15 @@ class Exit(AdminError):
         self.text = text
 
 
+def command_text(error: Exception) -> str:
+    """Return the text of an error, with flags where it names arguments of the library."""
+    return (error.command_text if isinstance(error, AdminError) else "") or str(error)
+
+
 def exit_of(error: AdminError | StorageError) -> Exit:
     """The text may have URLs and errors of a cluster, which must not steer the terminal."""
     if isinstance(error, Exit):
         return error
     from etcdkit.base.key_text import safe_text
 
-    return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_text, str(error).split("\n"))))
+    return Exit(_CODES.get(type(error), ERROR), "\n".join(map(safe_text, command_text(error).split("\n"))))

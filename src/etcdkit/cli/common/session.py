@@ -7,7 +7,7 @@ import sys
 from typing import TYPE_CHECKING, TypeVar
 
 from etcdkit.base.behavior import V3_5, Behavior
-from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
 
@@ -56,4 +56,4 @@ class CommandSession:
         try:
             return kind(**{name: self.flags.setting(name.replace("_", "-")) for name in kind.__annotations__})
         except ValueError as error:
-            raise Exit(BAD_ARGS, str(error)) from None
+            raise Exit(BAD_ARGS, command_text(error)) from None

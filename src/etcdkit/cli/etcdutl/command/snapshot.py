@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import file_errors
-from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit, command_text
 from etcdkit.cli.common.flags import ParsedFlags
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.session import CommandSession
@@ -80,7 +80,7 @@ def _read_point(flags: ParsedFlags) -> PointInTime:
     try:
         return PointInTime(at=at, revision=flags.integer("revision"), history=history)
     except ValueError as error:
-        raise Exit(BAD_ARGS, str(error)) from None
+        raise Exit(BAD_ARGS, command_text(error)) from None
 
 
 def parse_time(text: str) -> datetime:
