@@ -38,6 +38,12 @@ class Options:
     user: bytes
     password: bytes = field(repr=False)
     ssl_context: ssl.SSLContext | None
+    # What `ssl_context` was made of.
+    ca: str
+    cert: str
+    key: str
+    key_password: Text | None = field(repr=False)
+    is_insecure: bool
     space: Space
     timeout: float | None
 
@@ -104,6 +110,11 @@ def make_options(
         user=name,
         password=secret,
         ssl_context=context,
+        ca=ca,
+        cert=cert,
+        key=key,
+        key_password=key_password,
+        is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
     )
