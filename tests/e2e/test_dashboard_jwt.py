@@ -9,10 +9,10 @@ from tests.patience import PATIENCE_SECONDS
 
 
 def test_the_page_is_asked_to_log_in_again_after_a_change_to_a_role(tmp_path):
-    def post(name, token="", **fields):
+    def post(operation, token="", **fields):
         with closing(http.client.HTTPConnection(server.endpoint, timeout=PATIENCE_SECONDS)) as connection:
             headers = {"x-etcd-dashboard": "1", "x-etcd-token": token}
-            connection.request("POST", f"/dashboard/api/{name}", json.dumps(fields), headers)
+            connection.request("POST", f"/dashboard/api/{operation}", json.dumps(fields), headers)
             response = connection.getresponse()
             return response.status, response.read()
 

@@ -22,6 +22,7 @@ from urllib.request import urlopen
 
 import pytest
 
+from etcdkit import admin
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
@@ -152,6 +153,12 @@ def test_one_damage_loses_nothing(inflict: Damage, killed: tuple[Path, Values], 
     values, missing = rescue(copy(killed, tmp_path, inflict))
     assert values == killed[1]
     assert missing == []
+
+
+def test_a_program_gets_the_report(killed, tmp_path):
+    report = admin.restore(copy(killed, tmp_path, damage.log_lost), tmp_path / "restored")
+    assert not report.is_complete and report.notes
+    assert any(AFTER_END in text for text in report.missing)
 
 
 def name_of(value: str | Sequence[Damage]) -> str:

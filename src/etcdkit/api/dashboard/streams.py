@@ -11,7 +11,8 @@ from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.keys import describe
 from etcdkit.api.dashboard.members import find_member
-from etcdkit.base.errors import EtcdError, InvalidAuthToken, PermissionDenied, UserEmpty
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.core.failure import find_class, status_text
 from etcdkit.client.core.watch import cancel_text
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end, range_request, watch_request
@@ -42,10 +43,8 @@ async def watch_keys(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[byte
 
 def _find_error(reason: str) -> EtcdError:
     """Return the error for which a watch was cancelled: its code tells the page whether to try again."""
-    text = reason.rpartition("desc = ")[2]
-    return next(
-        (kind() for kind in (PermissionDenied, InvalidAuthToken, UserEmpty) if kind.text == text), EtcdError(text)
-    )
+    text = status_text(reason)
+    return (find_class(text) or EtcdError)(text)
 
 
 def _describe_event(event: kv_pb2.Event) -> dict[str, Any]:

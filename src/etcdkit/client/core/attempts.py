@@ -65,8 +65,8 @@ class Attempts:
         self, use: str, endpoints: int, deadline: float | None, *, can_log_in: bool, limit: int = ATTEMPTS_MAX
     ) -> None:
         self._use = use
-        self._endpoints = endpoints
-        self._can_log_in = can_log_in
+        self.endpoints = endpoints
+        self.can_log_in = can_log_in
         self._limit = limit
         self.deadline = deadline
         self.needs_leader = False  # the call has `hasleader`: a member without a leader refuses it before proposing it
@@ -81,28 +81,28 @@ class Attempts:
         left = inf if self.deadline is None else self.deadline - now
         if kind is Failure.NO_LEADER and self.needs_leader:
             self._leaderless += 1
-            pause = _pause_seconds(self._leaderless, self._endpoints, chance)
+            pause = _pause_seconds(self._leaderless, self.endpoints, chance)
             # An attempt that ran into the deadline would make the outcome unknown.
             return pause if left > pause + SAME_DEADLINE_SECONDS else timeout_error(error.reason or error.text)
         self.failures += 1
         self.refusals += kind in NEEDS_LOGIN
         if not error.is_unsent and kind not in (Failure.NOT_SENT, Failure.LEARNER, *NEEDS_LOGIN):
             self.is_unsent = False
-        if kind is Failure.LEARNER and self._endpoints == 1:  # as upstream, whose code for it is final from 3.6 on
+        if kind is Failure.LEARNER and self.endpoints == 1:  # as upstream, whose code for it is final from 3.6 on
             kind = Failure.UNAVAILABLE if error.code == UNAVAILABLE else Failure.FINAL
         if self._use not in RETRIED[kind] or not self._has_budget(kind, left):
             return error
         if self._use == WATCH:
             return WATCH_PAUSE_SECONDS
         if self._use != KEEP_ALIVE:
-            return _pause_seconds(self.failures, self._endpoints, chance)
+            return _pause_seconds(self.failures, self.endpoints, chance)
         if left <= PAUSE_SECONDS:
             return timeout_error(error.reason or error.text)
         return 0.0 if kind in (Failure.TIMED_OUT, *NEEDS_LOGIN) else min(KEEP_ALIVE_PAUSE_SECONDS, left / 10)
 
     def _has_budget(self, kind: Failure, seconds_left: float) -> bool:
         if kind is Failure.STALE_TOKEN:
-            return self._can_log_in and self.refusals < TOKENS_MAX
+            return self.can_log_in and self.refusals < TOKENS_MAX
         if self._use in (WATCH, KEEP_ALIVE):
             return self.refusals < TOKENS_MAX
         if kind is Failure.AUTH_CHANGED:

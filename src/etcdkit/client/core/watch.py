@@ -63,8 +63,6 @@ class WatchState:
         self.canceled = False  # apart from `_phase`, so that no transition undoes the `close` of another thread
         self._phase = Phase.CONNECTING
         self._request = request
-        self._endpoints = endpoints
-        self._can_log_in = can_log_in
         self._fragments: rpc.WatchResponse | None = None
         self._newest: rpc.ResponseHeader | None = None  # None: it is not supervised
         self._was_lost = False
@@ -113,7 +111,7 @@ class WatchState:
 
     def note_silence(self, now: float, *, is_healthy: bool) -> None:
         """`is_healthy`: the health check of CHECKING was answered. Raise EtcdError to give the stream up."""
-        if is_healthy or (self._phase is Phase.PROBING and self._endpoints == 1):  # no other member could take over
+        if is_healthy or (self._phase is Phase.PROBING and self.attempts.endpoints == 1):  # no failover is possible
             self._move(Input.ANSWER, now)
         elif Input.SILENCE in TRANSITIONS[self._phase]:
             self._move(Input.SILENCE, now)
@@ -147,7 +145,7 @@ class WatchState:
             self.due = now + factor * SILENCE_SECONDS.get(self._phase, inf)
 
     def _may_token_help(self, reason: str) -> bool:
-        if not self._can_log_in or self.attempts.refusals + 1 >= TOKENS_MAX:
+        if not self.attempts.can_log_in or self.attempts.refusals + 1 >= TOKENS_MAX:
             return False
         if find_class(status_text(reason)) is PermissionDenied:  # what older members say of a stale token
             return self.attempts.refusals == 0

@@ -40,13 +40,12 @@ from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import is_read_only
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import unary_result
+from etcdkit.transport.grpc.keepalive import Keepalive
 
 if TYPE_CHECKING:
     import ssl
-
-    from etcdkit.transport.grpc.channel import ClientStream
-    from etcdkit.transport.grpc.keepalive import Keepalive
 
 COMMAND_SECONDS_DEFAULT: Final = 5.0
 # A login is slow on a sound member, too, and asking another one doubles its cost: it gets that many times the patience.
