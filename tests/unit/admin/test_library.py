@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcdkit import admin
+from etcdkit import Client, admin
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
@@ -52,7 +52,8 @@ def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
         found = admin.diagnose(client, skip="syncs,certificates")
         assert [finding.check for finding in found.findings] == ["quorum"]
 
-        with server.client(password="wrong") as stranger, pytest.raises(admin.AdminError, match="ID or password$"):
+        stranger = Client(server.endpoint, ca=client.options.ca, user="root:wrong", timeout=PATIENCE_SECONDS)
+        with stranger, pytest.raises(admin.AdminError, match="ID or password$"):
             admin.save_archives(stranger, tmp_path / "refused")
 
     with pytest.raises(ValueError, match=r"restore\(\) needs point.at or point.revision$"):
