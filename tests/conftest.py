@@ -56,6 +56,13 @@ def stop_passing_on_ignored(number: signal.Signals) -> None:
         signal.signal(number, lambda *_: None)
 
 
+@pytest.fixture(params=["nghttp2", "h2"])
+def http2(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    """Run the test with each HTTP/2 implementation of the client."""
+    monkeypatch.setenv("ETCDKIT_HTTP2", request.param)
+    return request.param
+
+
 @pytest.fixture
 def default_sighup() -> Iterator[None]:
     """Programs that the test starts get SIGHUP, even under `nohup`. Those of other tests stay protected."""

@@ -29,7 +29,7 @@ import time
 import urllib.request
 from collections import Counter
 from contextlib import ExitStack, contextmanager, suppress
-from itertools import count
+from itertools import count, product
 from pathlib import Path
 from typing import Final
 
@@ -394,10 +394,14 @@ def find_executable(program):
 # A TLS handshake costs etcd 3.5.1 ("real") so much that it cannot serve these clients on a busy machine.
 SHORT: Final = ("ours plain", "ours secured", "real plain", "3.5.36 secured")
 LONG: Final = (*SHORT, "real secured", "3.5.36 plain", "3.7.4 plain", "3.7.4 secured")
+# The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
+RUNS: Final = list(
+    product(LONG, ("nghttp2", "h2")) if IS_LONG else zip(SHORT, ("h2", "nghttp2", "nghttp2", "h2"), strict=True)
+)
 
 
-@pytest.mark.parametrize("setting", LONG if IS_LONG else SHORT)
-def test_promises_hold_while_members_fail(setting, tmp_path):
+@pytest.mark.parametrize(("setting", "http2"), RUNS, indirect=["http2"])
+def test_promises_hold_while_members_fail(setting, http2, tmp_path):
     program, access = setting.split()[0], SECURED if setting.endswith("secured") else {}
     rng = random.Random(ROUNDS)
     clients = Clients()

@@ -9,9 +9,11 @@ from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.grpc.client_call import ClientHooks
 from etcdkit.transport.grpc.refusals import refusal
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream
+from etcdkit.transport.http2.client import load_implementation
 
 BASE = [(b":method", b"POST"), (b":scheme", b"http"), (b":authority", b"x"), (b"content-type", b"application/grpc")]
 MESSAGE_BYTES_MAX = 1_572_864 + 524_288
+CLIENT_LIMITS = {"message_bytes_max": 1 << 30, "stream_window_bytes": 32768, "connection_window_bytes": 1 << 20}
 
 
 class Wire:
@@ -94,14 +96,14 @@ class Pair:
             self.methods[b"/s/Stream"] = StreamMethod(stream)
         methods: Any = dict(self.methods)
         self.server_endpoint = Endpoint(None, server=True, methods=methods, hooks=ServerHooks(), **limits)
-        self.client_endpoint = Endpoint(
+        new_endpoint, new_session = load_implementation()
+        self.client_endpoint = new_endpoint(
             None,
-            server=False,
             base_headers=BASE,
             hooks=ClientHooks(),
-            **{"message_bytes_max": 1 << 30, **(client_limits or {})},
+            **{**CLIENT_LIMITS, **(client_limits or {})},
         )
-        self.server, self.client = Session(self.server_endpoint), Session(self.client_endpoint)
+        self.server, self.client = Session(self.server_endpoint), new_session(self.client_endpoint)
         self.to_client, self.to_server = Wire(), Wire()
         self.server.connection_made(self.to_client)
         self.client.connection_made(self.to_server)

@@ -159,6 +159,7 @@ def test_gzip_request_gets_a_gzip_answer(server: RunningServer) -> None:
 # ---- the blocking client
 
 
+@pytest.mark.usefixtures("http2")
 def test_blocking_client_calls_and_streams(server: RunningServer) -> None:
     with BlockingChannel(f"127.0.0.1:{server.port}") as channel:
         assert channel.unary(b"/test.Echo/Unary", b"a" * 300_000, timeout=PATIENCE_SECONDS) == b"a" * 300_000
@@ -174,6 +175,7 @@ def test_blocking_client_calls_and_streams(server: RunningServer) -> None:
             assert stream.read(timeout=PATIENCE_SECONDS) is None
 
 
+@pytest.mark.usefixtures("http2")
 def test_blocking_client_enforces_its_deadline(server: RunningServer) -> None:
     with BlockingChannel(f"127.0.0.1:{server.port}") as channel:
         with pytest.raises(EtcdError) as raised:
@@ -182,6 +184,7 @@ def test_blocking_client_enforces_its_deadline(server: RunningServer) -> None:
         assert channel.unary(b"/test.Echo/Unary", b"still usable", timeout=PATIENCE_SECONDS) == b"still usable"
 
 
+@pytest.mark.usefixtures("http2")
 def test_clients_say_unavailable_when_nobody_listens() -> None:
     port = free_port()
 
@@ -239,6 +242,7 @@ def in_loop(test: Callable[[Channel, GrpcServer, Mux], Awaitable[None]]) -> None
     uvloop.run(run())
 
 
+@pytest.mark.usefixtures("http2")
 def test_asynchronous_client_calls_in_parallel() -> None:
     async def test(channel: Channel, grpc: GrpcServer, mux: Mux) -> None:
         bodies = [b"%d" % i * (i * 50) for i in range(200)]
@@ -254,6 +258,7 @@ def test_asynchronous_client_calls_in_parallel() -> None:
     in_loop(test)
 
 
+@pytest.mark.usefixtures("http2")
 def test_asynchronous_stream_is_held_back_and_ends() -> None:
     async def test(channel: Channel, grpc: GrpcServer, mux: Mux) -> None:
         stream = await channel.stream(b"/test.Echo/Stream")
@@ -273,6 +278,7 @@ def test_asynchronous_stream_is_held_back_and_ends() -> None:
     in_loop(test)
 
 
+@pytest.mark.usefixtures("http2")
 def test_graceful_end_tells_streams_unavailable() -> None:
     async def test(channel: Channel, grpc: GrpcServer, mux: Mux) -> None:
         stream = await channel.stream(b"/test.Echo/Stream")
@@ -286,6 +292,7 @@ def test_graceful_end_tells_streams_unavailable() -> None:
     in_loop(test)
 
 
+@pytest.mark.usefixtures("http2")
 def test_cancelled_task_cancels_its_call() -> None:
     async def test(channel: Channel, grpc: GrpcServer, mux: Mux) -> None:
         task = asyncio.ensure_future(channel.unary(b"/test.Echo/Never", b""))
@@ -356,6 +363,7 @@ def test_files_around_a_socket(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
+@pytest.mark.usefixtures("http2")
 def test_unix_socket_and_second_listener_on_a_taken_port(tmp_path: Path) -> None:
     path = tmp_path / "sock"
     started, stop = threading.Event(), threading.Event()

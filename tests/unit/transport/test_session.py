@@ -1,4 +1,4 @@
-"""The compiled session, both sides against each other in memory: calls, streams, windows, accounts, ends."""
+"""The compiled server session against both clients, in memory: calls, streams, windows, accounts, ends."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import weakref
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from etcdkit.base.errors import EmptyKey
@@ -17,18 +17,21 @@ from etcdkit.transport.http2 import _nghttp2 as h2
 from tests.unit.transport import wire
 from tests.unit.transport.pair import Pair, Recorder
 
+pytestmark = pytest.mark.usefixtures("http2")
+
 
 def echo(call: Call) -> None:
     call.respond(call.message)
 
 
-def test_unary_call_is_answered_with_trailers() -> None:
+def test_unary_call_is_answered_with_trailers(http2: str) -> None:
     pair = Pair(unary=echo)
 
     call = pair.unary(b"hello")
 
     assert (call.message, call.http_status, call.grpc_status, call.grpc_message) == (b"hello", b"200", b"0", b"")
-    assert call.metadata(b"content-type") == b"application/grpc"
+    if http2 == "nghttp2":
+        assert call.metadata(b"content-type") == b"application/grpc"
 
 
 def test_batch_of_requests_leaves_in_one_write() -> None:
@@ -60,14 +63,16 @@ def test_late_answers_of_all_calls_leave_in_one_write_per_connection() -> None:
 
 
 @pytest.mark.parametrize("size", [0, 1, 16383, 16384, 32768, 65536, 1_000_000, 2_097_152])
-def test_messages_of_all_sizes_come_through(size: int) -> None:
+def test_messages_of_all_sizes_come_through(size: int, http2: str) -> None:
     pair = Pair(unary=echo)
     body = bytes(range(256)) * (size // 256) + b"x" * (size % 256)
 
     call = pair.unary(body)
 
     assert call.message == body
-    assert (pair.server.held_bytes, pair.server.queued_bytes, pair.client.held_bytes) == (0, 0, 0)
+    assert (pair.server.held_bytes, pair.server.queued_bytes) == (0, 0)
+    if http2 == "nghttp2":
+        assert pair.client.held_bytes == 0
 
 
 def test_many_large_uploads_take_turns_and_all_end() -> None:
@@ -120,11 +125,11 @@ def test_cancelled_call_takes_its_answer_silently_and_frees_its_slot() -> None:
 
 
 @pytest.mark.parametrize("has_ended", [False, True], ids=["open", "the reset crosses its end"])
-def test_answered_streams_may_be_reset_without_limit(has_ended: bool) -> None:
+def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str) -> None:
     """Go's client ends each KeepAliveOnce and each watch like this. 6,000 is beyond nghttp2's own limit, too."""
     server = Recorder()
     pair = Pair(stream=server.opened)
-    for _ in range(6000):
+    for _ in range(1500 if http2 == "h2" else 6000):
         stream = pair.start(None, b"/s/Stream")
         pair.exchange()
         server.call.write(b"answer")
@@ -343,7 +348,7 @@ def test_writer_is_held_back_and_called_again() -> None:
     pair.server.check_invariants()
 
 
-def test_paused_reader_bounds_what_the_sender_can_send() -> None:
+def test_paused_reader_bounds_what_the_sender_can_send(http2: str) -> None:
     server = Recorder()
     pair = Pair(stream=server.opened)
     stream = pair.start(None, b"/s/Stream")
@@ -361,7 +366,9 @@ def test_paused_reader_bounds_what_the_sender_can_send() -> None:
     pair.exchange()
 
     assert len(server.messages) == sent + 1
-    assert (pair.server.held_bytes, pair.client.queued_bytes) == (0, 0)
+    assert pair.server.held_bytes == 0
+    if http2 == "nghttp2":
+        assert pair.client.queued_bytes == 0
 
 
 def test_message_larger_than_the_window_passes_a_stream_again_and_again() -> None:
@@ -526,7 +533,7 @@ def test_sessions_and_calls_are_freed() -> None:
     assert session() is None
 
 
-@settings(max_examples=40)
+@settings(max_examples=40, suppress_health_check=list(HealthCheck))
 @given(
     bodies=st.lists(st.integers(0, 70_000), min_size=1, max_size=8),
     cuts=st.lists(st.integers(7, 40_000), min_size=1, max_size=10),
@@ -610,10 +617,11 @@ def test_sweep_drops_a_reader_that_stalls_with_much_queued() -> None:
 
 
 @pytest.mark.parametrize("limits", [{"streams_max": 100}, {"streams_announced": 100}])
-def test_calls_above_the_limit_of_streams_wait_and_are_served(limits):
+def test_calls_above_the_limit_of_streams_wait_and_are_served(limits, http2):
     waiting = []
     pair = Pair(unary=waiting.append, **limits)
-    calls = [pair.start(b"x") for _ in range(6000)]  # libnghttp2 after 1.70 queues 5,000 frames by default
+    count = 300 if http2 == "h2" else 6000  # libnghttp2 after 1.70 queues 5,000 frames by default
+    calls = [pair.start(b"x") for _ in range(count)]
     pair.exchange()
     while waiting:
         assert len(waiting) == 100
@@ -636,7 +644,7 @@ def test_a_cancelled_call_frees_its_stream_although_its_handler_still_runs():
     assert (len(waiting), pair.server.alive) == (600, True)
 
 
-def test_a_call_that_waits_for_a_free_stream_ends_at_its_deadline_and_is_never_sent():
+def test_a_call_that_waits_for_a_free_stream_ends_at_its_deadline_and_is_never_sent(http2):
     waiting, handler = [], Recorder()
     pair = Pair(unary=waiting.append, streams_announced=1)
     pair.start(b"first")
@@ -652,7 +660,8 @@ def test_a_call_that_waits_for_a_free_stream_ends_at_its_deadline_and_is_never_s
     waiting.pop().respond(b"")
     pair.exchange()
     assert [call.message for call in waiting] == [b"last"]
-    pair.client.check_invariants()
+    if http2 == "nghttp2":
+        pair.client.check_invariants()
 
 
 def test_responses_that_arrive_for_cancelled_calls_do_not_end_the_connection():

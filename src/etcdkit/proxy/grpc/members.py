@@ -16,6 +16,7 @@ import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import random
+from time import monotonic
 from typing import Final
 
 from etcdkit.base import system
@@ -30,7 +31,7 @@ from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import Metadata
 from etcdkit.transport.grpc.keepalive import Keepalive
-from etcdkit.transport.http2._nghttp2 import Session, monotonic
+from etcdkit.transport.http2.client import Session
 
 # As etcd's proxy.
 DIAL_SECONDS_MAX: Final = 5.0

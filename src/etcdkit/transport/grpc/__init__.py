@@ -8,16 +8,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.transport.grpc.call import Call, StreamHandler
-from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.server import GrpcServer, ServerLimits
+    from etcdkit.transport.http2._nghttp2 import StreamMethod, UnaryMethod
 
 __all__ = ["Call", "GrpcServer", "ServerLimits", "StreamHandler", "StreamMethod", "UnaryMethod"]
 
 
 def __getattr__(name: str) -> Any:
-    if name in ("GrpcServer", "ServerLimits"):
+    if name in ("GrpcServer", "ServerLimits", "StreamMethod", "UnaryMethod"):
         from etcdkit.transport.grpc import server
 
         return getattr(server, name)

@@ -21,9 +21,11 @@ from __future__ import annotations
 
 import _socket
 import socket
+import sys
 from collections import deque
 from collections.abc import Generator, Iterator
 from math import inf
+from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
@@ -31,7 +33,7 @@ from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
+from etcdkit.transport.http2.client import Session, Stream, load_implementation
 
 if TYPE_CHECKING:
     import ssl
@@ -44,6 +46,8 @@ CONNECT_SECONDS_DEFAULT: Final = 5.0
 RECEIVE_BYTES: Final = 256 * 1024
 # Messages that a stream queues before its window closes, if the caller reads them slowly.
 WAITING_MESSAGES_MAX: Final = 64
+# On Windows, neither Ctrl-C nor `interrupt` is certain to wake a thread in recv.
+RECEIVE_SECONDS_MAX: Final = 0.2 if sys.platform == "win32" else inf
 
 
 class _DeadlinePassed(Exception):
@@ -217,9 +221,9 @@ class BlockingChannel:
         self._keepalive = keepalive
         self._ssl_context = ssl_context
         self._server_hostname = server_hostname or self.address.server_name
-        self._endpoint = Endpoint(
+        new_endpoint, self._new_session = load_implementation()
+        self._endpoint = new_endpoint(
             None,
-            server=False,
             hooks=ClientHooks(keepalive),
             base_headers=client_call.base_headers(self.address, tls=ssl_context is not None),
             message_bytes_max=response_bytes_max or client_call.ANSWER_BYTES_MAX,
@@ -227,6 +231,7 @@ class BlockingChannel:
             connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
         )
         self._sock: socket.socket | None = None
+        self._interrupted_sock: socket.socket | None = None
         self._session: Session | None = None
 
     @property
@@ -300,7 +305,7 @@ class BlockingChannel:
 
     def interrupt(self) -> None:
         """End the connection under the thread that uses it, which wakes up and closes it. Any thread may call this."""
-        sock = self._sock
+        sock = self._interrupted_sock = self._sock
         if sock is not None:
             try:
                 # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
@@ -378,12 +383,11 @@ class BlockingChannel:
     def _receive(self, sock: socket.socket, session: Session, deadline: float | None) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
         keepalive = self._keepalive
-        while session.alive:
+        while session.alive and sock is not self._interrupted_sock:
             seconds = inf if deadline is None else deadline - monotonic()
             if seconds <= 0:
                 raise _DeadlinePassed
-            if keepalive is not None:
-                seconds = min(seconds, keepalive.check_seconds)
+            seconds = min(seconds, RECEIVE_SECONDS_MAX, inf if keepalive is None else keepalive.check_seconds)
             sock.settimeout(None if seconds == inf else seconds)
             try:
                 return sock.recv(RECEIVE_BYTES)
@@ -405,7 +409,7 @@ class BlockingChannel:
         sock = socket.socket(family, socket.SOCK_STREAM)
         try:
             yield from dial.connect(sock, place)
-            if self._keepalive is not None and family != socket.AF_UNIX and hasattr(socket, "TCP_USER_TIMEOUT"):
+            if self._keepalive is not None and not self.address.unix_path and hasattr(socket, "TCP_USER_TIMEOUT"):
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
                 milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
@@ -423,7 +427,7 @@ class BlockingChannel:
             sock = yield from handshake(
                 lambda: self._open_socket(family, place), self._ssl_context, self._server_hostname, ["h2"]
             )
-        session = Session(self._endpoint)
+        session = self._new_session(self._endpoint)
         try:
             # A server that requires a client certificate may close the connection only now.
             session.connection_made(_SocketTransport(sock))

@@ -22,6 +22,7 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
@@ -30,7 +31,7 @@ from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import drop_silent
 from etcdkit.transport.host_names import find_addresses
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, monotonic
+from etcdkit.transport.http2.client import Endpoint, Session, Stream, load_implementation
 
 if TYPE_CHECKING:
     import ssl
@@ -179,7 +180,7 @@ class _Opening(asyncio.Protocol):
 
     def __init__(self, session: Session, loop: asyncio.AbstractEventLoop) -> None:
         self._session = session
-        self._transport: asyncio.Transport | None = None
+        self._transport: Any = None
         self._decided: asyncio.Future[None] = loop.create_future()
         self._error: Exception | None = None
 
@@ -195,7 +196,7 @@ class _Opening(asyncio.Protocol):
         return self._session
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport  # type: ignore[assignment]
+        self._transport = transport
         self._session.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -234,6 +235,7 @@ class Channel:
         self._server_hostname = server_hostname or self.address.server_name
         self._response_bytes_max = response_bytes_max or client_call.ANSWER_BYTES_MAX
         self._connecting = asyncio.Lock()
+        self._new_endpoint, self._new_session = load_implementation()
         self._endpoint: Endpoint | None = None
         self._session: Session | None = None
         self.waking: dict[ClientCall, float] = {}  # calls that wait until a certain time
@@ -362,16 +364,15 @@ class Channel:
     async def _open_at(self, host: str) -> Session:
         loop = asyncio.get_running_loop()
         if self._endpoint is None:
-            self._endpoint = Endpoint(
+            self._endpoint = self._new_endpoint(
                 loop,
-                server=False,
                 hooks=ClientHooks(self._keepalive),
                 base_headers=client_call.base_headers(self.address, tls=self._ssl_context is not None),
                 message_bytes_max=self._response_bytes_max,
                 stream_window_bytes=client_call.STREAM_WINDOW_BYTES,
                 connection_window_bytes=client_call.CONNECTION_WINDOW_BYTES,
             )
-        make = partial(_Opening, Session(self._endpoint), loop)
+        make = partial(_Opening, self._new_session(self._endpoint), loop)
         if self.address.unix_path:
             connect: partial[Any] = partial(loop.create_unix_connection, path=self.address.unix_path)
         else:

@@ -5,6 +5,7 @@ Keep its imports light: command line tools load it at every start.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -23,7 +24,7 @@ from etcdkit.base.errors import (
 from etcdkit.base.socket_name import certificate_name
 from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
-from etcdkit.transport.http2 import _nghttp2 as h2
+from etcdkit.transport.http2.client import CONNECTION_LOST, TOO_LARGE, Session, Stream
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
@@ -72,6 +73,8 @@ class Address:
             self.unix_path = text.removeprefix("unix:").removeprefix("//")
             if not self.unix_path:
                 raise ValueError(f"address {text!r}: missing path of the socket")
+            if sys.platform == "win32":
+                raise ValueError(f"address {text!r}: unix sockets do not work on Windows")
             return
         host, _, port = text.rpartition(":")
         if ":" not in text or not port or port.endswith("]"):
@@ -143,18 +146,18 @@ def percent_decode(raw: bytes) -> str:
     return out.decode("utf-8", "replace")
 
 
-def failure(call: h2.Stream) -> EtcdError | None:
+def failure(call: Stream) -> EtcdError | None:
     """Return the error of a finished call, or None if it succeeded."""
     if call.expired:
         return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
-    if call.refusal == h2.TOO_LARGE:
+    if call.refusal == TOO_LARGE:
         sizes = f"{call.refused_value} vs. {call.session.endpoint.message_bytes_max}"
         return EtcdError(f"grpc: received message larger than max ({sizes})", RESOURCE_EXHAUSTED)
     if call.refusal:
         return EtcdError("the answer is not well-formed gRPC", INTERNAL)
     if call.grpc_status is not None:
         return failure_of_status(call.grpc_status, call.grpc_message)
-    if call.error == h2.CONNECTION_LOST:
+    if call.error == CONNECTION_LOST:
         return EtcdError(CONNECTION_LOST_TEXT, UNAVAILABLE)
     if call.error:
         code = CODE_OF_RESET.get(call.error, INTERNAL)
@@ -173,7 +176,7 @@ def failure_of_status(status: bytes, message: bytes | None) -> EtcdError | None:
     return EtcdError(text, int(status)) if status.isdigit() else EtcdError(f"malformed grpc-status: {text}", INTERNAL)
 
 
-def unary_result(call: h2.Stream) -> bytes:
+def unary_result(call: Stream) -> bytes:
     """Return the response message of a finished unary call, or raise its error."""
     error = failure(call)
     if error is not None:
@@ -185,7 +188,7 @@ def unary_result(call: h2.Stream) -> bytes:
     return call.message
 
 
-def never_processed(call: h2.Stream) -> bool:
+def never_processed(call: Stream) -> bool:
     """Return whether the server guarantees that it did not process the call, so that it may be sent again."""
     return call.error == REFUSED_STREAM and call.http_status is None
 
@@ -196,26 +199,26 @@ def unavailable(address: Address, error: BaseException) -> EtcdError:
 
 
 class ClientHooks:
-    """The client's callbacks for the compiled session."""
+    """The client's callbacks for the HTTP/2 session."""
 
     def __init__(self, keepalive: Keepalive | None = None) -> None:
         self._keepalive = keepalive
 
-    def refused(self, call: h2.Stream) -> None:
+    def refused(self, call: Stream) -> None:
         """The response is not acceptable: cancel the call."""
         call.reset()
 
-    def failed(self, call: h2.Stream, error: Exception) -> None:
+    def failed(self, call: Stream, error: Exception) -> None:
         """A handler in this process raised: pass the exception on."""
         raise error
 
-    def inflate(self, call: h2.Stream, data: bytes) -> bytes | None:
+    def inflate(self, call: Stream, data: bytes) -> bytes | None:
         """Decompress a response (this client never asks for compression, but a server may compress)."""
         from etcdkit.transport.grpc.compression import inflate
 
         return inflate(data, ANSWER_BYTES_MAX - 1)
 
-    def lost(self, session: h2.Session, error: BaseException | None) -> None:
+    def lost(self, session: Session, error: BaseException | None) -> None:
         """The connection was lost; its calls have been told already."""
         if self._keepalive is not None:
             self._keepalive.note_lost(session)

@@ -13,9 +13,10 @@ Upstream: grpc-go, keepalive.ClientParameters.
 from __future__ import annotations
 
 from math import inf
+from time import monotonic
 from typing import Final
 
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, monotonic
+from etcdkit.transport.http2.client import Endpoint, Session
 
 # grpc-go's: shorter times between pings are raised to this one.
 PING_SECONDS_MIN: Final = 10.0

@@ -23,6 +23,7 @@ def connect(address: str, seconds: float) -> bool:
     return asyncio.run(run())
 
 
+@pytest.mark.usefixtures("http2")
 def test_only_a_server_that_speaks_counts() -> None:
     """The kernel accepts connections for a program that hangs, too."""
     with silent_server(SETTINGS) as address:
@@ -32,6 +33,7 @@ def test_only_a_server_that_speaks_counts() -> None:
     assert silent.value.code == UNAVAILABLE and isinstance(silent.value.__cause__, TimeoutError)
 
 
+@pytest.mark.usefixtures("http2")
 def test_a_server_that_closes_is_no_server() -> None:
     async def run() -> None:
         def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

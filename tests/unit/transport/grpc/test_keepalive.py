@@ -39,6 +39,7 @@ def check(pair: Pair, pings: Keepalive) -> int:
     return sum(map(len, pair.to_server.written))
 
 
+@pytest.mark.usefixtures("http2")
 def test_a_connection_is_pinged_while_calls_are_open(hasty: Keepalive) -> None:
     pair = Pair(stream=Recorder().opened)
     assert check(pair, hasty) == 0
@@ -53,17 +54,19 @@ def test_a_connection_is_pinged_while_calls_are_open(hasty: Keepalive) -> None:
     assert not pair.client.alive
 
 
+@pytest.mark.usefixtures("http2")
 def test_a_server_that_complains_is_pinged_half_as_often(hasty: Keepalive) -> None:
     pair = Pair(stream=Recorder().opened, ping_interval_min=3600.0)
     pair.start(None, b"/s/Stream")
     pair.exchange()
-    while not pair.client.draining:
+    while pair.client.alive and not pair.client.draining:
         check(pair, hasty)
         pair.exchange()
     hasty.note_lost(pair.client)
     assert hasty.seconds == 2 * MOMENT_SECONDS
 
 
+@pytest.mark.usefixtures("http2")
 def test_calls_to_a_server_that_hangs_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(keepalive, "PING_SECONDS_MIN", 0.01)
     pings = Keepalive(0.01, 0.01)

@@ -1,0 +1,135 @@
+"""The client side of HTTP/2: what the gRPC channels need, and the choice between its two implementations.
+
+    _nghttp2   our compiled binding; members use it, too
+    pure       on the library h2, for installations without the binding
+
+Neither does I/O. A session gets the received bytes, and writes to any object with the methods of an asyncio transport.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+if TYPE_CHECKING:
+    from etcdkit.transport.grpc.call import StreamHandler
+
+VARIABLE: Final = "ETCDKIT_HTTP2"
+
+# Stream.refusal: why a response was not accepted. The binding has the same numbers.
+TRUNCATED: Final = 3
+TOO_LARGE: Final = 4
+BAD_FLAG: Final = 5
+NO_ENCODING: Final = 6
+# Stream.error if the connection was lost during the call. Its other values are the error codes of RFC 9113.
+CONNECTION_LOST: Final = 0xFF
+
+
+class Stream(Protocol):
+    """One call. Its outcome is final when its handler gets `on_close`."""
+
+    @property
+    def session(self) -> Session: ...
+    @property
+    def message(self) -> bytes | None: ...
+    @property
+    def http_status(self) -> bytes | None: ...
+    @property
+    def grpc_status(self) -> bytes | None: ...
+    @property
+    def grpc_message(self) -> bytes | None: ...
+    @property
+    def error(self) -> int: ...
+    @property
+    def expired(self) -> bool: ...
+    @property
+    def refusal(self) -> int: ...
+    @property
+    def refused_value(self) -> int: ...
+    def write(self, message: bytes) -> bool:
+        """Queue a message. False: wait for `on_drain`, or the call is over."""
+
+    def finish(self) -> None:
+        """No more messages will be written."""
+
+    def reset(self) -> None:
+        """Cancel the call."""
+
+    def pause_reading(self) -> None:
+        """Let the stream's window fill up, so that the server stops sending."""
+
+    def resume_reading(self) -> None: ...
+
+
+class Session(Protocol):
+    """One connection, and its asyncio protocol.
+
+    After a GOAWAY it is `draining`: the calls that the server has accepted complete, the others end with
+    REFUSED_STREAM, and the connection closes after the last one.
+    """
+
+    @property
+    def endpoint(self) -> Endpoint: ...
+    @property
+    def transport(self) -> Any: ...
+    @property
+    def alive(self) -> bool: ...
+    @property
+    def draining(self) -> bool: ...
+    @property
+    def last_error(self) -> str | None: ...
+    @property
+    def open_streams(self) -> int: ...
+    def connection_made(self, transport: Any) -> None: ...
+    def data_received(self, data: bytes) -> None: ...
+    def connection_lost(self, exc: Exception | None) -> None: ...
+    def request(
+        self,
+        path: bytes,
+        metadata: Sequence[tuple[bytes, bytes]],
+        handler: StreamHandler,
+        message: bytes | None,
+        deadline: float,
+    ) -> Stream:
+        """Start a call, which is unary if it has a message. Raise ConnectionError if no more calls are accepted."""
+
+    def ping(self) -> None: ...
+    def flush(self) -> None: ...
+    def goaway(self) -> None: ...
+    def close(self) -> None: ...
+    def abort(self, reason: str) -> None: ...
+
+
+class Endpoint(Protocol):
+    """The settings and connections of one channel. Without an event loop, the channel calls `flush` and `expire`."""
+
+    @property
+    def message_bytes_max(self) -> int: ...
+    def sessions(self) -> Sequence[Session]: ...
+    def flush(self) -> None: ...
+    def expire(self, now: float) -> object:
+        """End the calls whose deadline has passed."""
+
+    @property
+    def sweep(self) -> Callable[..., object]:
+        """Pings silent connections, and drops those that have not answered. `grpc.keepalive` has the arguments."""
+
+
+def load_implementation() -> tuple[Callable[..., Endpoint], Callable[[Any], Session]]:
+    """Return the constructors of the binding if it is installed, else those on h2. ETCDKIT_HTTP2 forces one."""
+    wanted = os.environ.get(VARIABLE, "")
+    if wanted not in ("", "nghttp2", "h2"):
+        raise ValueError(f"{VARIABLE} must be nghttp2 or h2, not {wanted!r}")
+    if wanted != "h2":
+        try:
+            from etcdkit.transport.http2 import _nghttp2
+
+            return partial(_nghttp2.Endpoint, server=False), _nghttp2.Session
+        except ImportError:
+            if wanted:
+                raise
+    from etcdkit.transport.http2.pure import endpoint, session
+
+    return endpoint.Endpoint, session.Session
