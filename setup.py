@@ -1,9 +1,10 @@
 """What is compiled: everything else about the package stands in pyproject.toml.
 
-    transport/http2/_nghttp2.pyx   by Cython, always: the binding to libnghttp2
+    transport/http2/_nghttp2.pyx   by Cython: the binding to libnghttp2
     [tool.etcdkit.compiled]        by mypyc, from the .py files as they are; with ETCDKIT_PURE=1 these run instead
 
-ETCDKIT_NO_EXTENSIONS=1 builds neither: tools/setup.sh does that in a step of its own, which keeps its results.
+On Windows, and without a compiler or libnghttp2, pip builds neither: the result is the client and etcdctl, on h2.
+ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
 ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/design.md.
 """
 
@@ -23,24 +24,45 @@ from setuptools.command.build_ext import build_ext
 BUILDING = {"build", "build_ext", "bdist_wheel", "editable_wheel", "develop", "install"}
 # Each header that is needed, and Debian's package for it; stdlib.h stands for the C library.
 HEADERS = {"stdlib.h": "libc6-dev", "Python.h": "python3-dev", "nghttp2/nghttp2.h": "libnghttp2-dev"}
+# The compiler of macOS does not look where Homebrew (on Apple silicon and on Intel) and MacPorts install.
+MACOS_PREFIXES = [os.environ.get("HOMEBREW_PREFIX") or "/opt/homebrew", "/usr/local", "/opt/local"]
 
 
-def check_compiler() -> None:
-    """End with one line that says what is missing to compile."""
+def nghttp2_folders(name: str) -> list[str]:
+    """Return the folder `include` or `lib` of libnghttp2, if the compiler must be told."""
+    for prefix in MACOS_PREFIXES if sys.platform == "darwin" else []:
+        if Path(prefix, "include/nghttp2/nghttp2.h").exists():
+            return [f"{prefix}/{name}"]
+    return []
+
+
+def find_missing_packages() -> list[str]:
+    """Return what this machine lacks to compile."""
     words = [os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc", os.environ.get("CPPFLAGS", "")]
-    words += [os.environ.get("CFLAGS", ""), f"-I{shlex.quote(sysconfig.get_path('include'))}", "-E -x c -"]
+    words += [f"-I{shlex.quote(folder)}" for folder in [sysconfig.get_path("include"), *nghttp2_folders("include")]]
+    words += [os.environ.get("CFLAGS", ""), "-E -x c -"]
 
     def finds(code: str) -> bool:
         try:
             return not subprocess.run(shlex.split(" ".join(words)), input=code.encode(), capture_output=True).returncode
-        except FileNotFoundError:
+        except OSError:
             return False
 
-    missing = [package for header, package in HEADERS.items() if not finds(f"#include <{header}>\n")]
     if not finds(""):
-        missing = ["gcc", *HEADERS.values()]
-    if missing:
-        sys.exit(f"etcdkit is compiled on this machine, which lacks (Debian's names): {' '.join(missing)}")
+        return ["gcc", *HEADERS.values()]
+    return [package for header, package in HEADERS.items() if not finds(f"#include <{header}>\n")]
+
+
+def should_compile() -> bool:
+    """Return whether to build the extensions. Exit if `build_ext` asks for them, and they cannot be built."""
+    if not BUILDING.intersection(sys.argv) or os.environ.get("ETCDKIT_NO_EXTENSIONS") or sys.platform == "win32":
+        return False
+    if missing := find_missing_packages():
+        reason = f"etcdkit's server cannot be compiled: this machine lacks (Debian's names) {' '.join(missing)}"
+        if "build_ext" in sys.argv:
+            sys.exit(reason)
+        print(f"{reason}. Building only the client and etcdctl.", file=sys.stderr)
+    return not missing
 
 
 def make_extensions() -> list[Extension]:
@@ -50,6 +72,8 @@ def make_extensions() -> list[Extension]:
         "etcdkit.transport.http2._nghttp2",
         ["src/etcdkit/transport/http2/_nghttp2.pyx"],
         libraries=["nghttp2"],
+        include_dirs=nghttp2_folders("include"),
+        library_dirs=nghttp2_folders("lib"),
         extra_compile_args=["-O2"],
     )
     extensions: list[Extension] = cythonize([nghttp2], language_level=3)
@@ -113,11 +137,8 @@ class BuildChanged(build_ext):
         return os.path.getsize(source)
 
 
-is_building = bool(BUILDING.intersection(sys.argv)) and not os.environ.get("ETCDKIT_NO_EXTENSIONS")
-if is_building:
-    check_compiler()
 setup(
-    ext_modules=make_extensions() if is_building else [],
+    ext_modules=make_extensions() if should_compile() else [],
     cmdclass={"build_ext": BuildChanged},
     options={"build_ext": {"parallel": os.cpu_count() or 1}},
 )

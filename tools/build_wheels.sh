@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Fills dist/: the sources, and one wheel for each version of Python that is at hand. `make wheels` calls it.
+# Fills dist/: the sources, a wheel for each version of Python that is at hand, and a py3-none-any wheel with the client
+# and etcdctl for all other systems. `make wheels` calls it.
 #
 #   tools/build_wheels.sh                             python3.11 to python3.14, as far as they are on the PATH
 #   PYTHONS="/opt/3.12/bin/python3 python3.13" ...    these interpreters instead
 #   DIST=/tmp/wheels ...                              that folder instead
 #   ETCDKIT_PURE=1 ...                                nothing is compiled by mypyc: quicker to build, slower to run
 #
-# The wheels contain libnghttp2 (auditwheel puts it in), so whoever installs one needs no compiler and no Debian package.
+# The compiled wheels contain libnghttp2 (auditwheel puts it in), so they need no compiler and no Debian package.
 # They run where glibc is at least as new as the name of the wheel says: build on an old system to reach more of them.
 set -eu
 cd "$(dirname "$0")/.."
@@ -31,10 +32,12 @@ trap 'rm -rf "$raw"' EXIT
 rm -rf "$dist"/etcdkit-*
 # Packing compiles nothing: setuptools is enough.
 python -m build --sdist --no-isolation --skip-dependency-check --outdir "$dist" . >"$raw/log" || { cat "$raw/log"; exit 1; }
+ETCDKIT_NO_EXTENSIONS=1 python -m pip wheel -q --no-deps --no-build-isolation --wheel-dir "$dist" "$dist"/etcdkit-*.tar.gz
 for python in $pythons; do
   echo "building for $("$python" -V): a few minutes"
   # From the packed sources, so that nothing of the checkout can slip in.
   ETCDKIT_PURE=${ETCDKIT_PURE:-0} "$python" -m pip wheel -q --no-deps --wheel-dir "$raw" "$dist"/etcdkit-*.tar.gz
+  [ ! -e "$raw"/*-none-any.whl ] || { echo "$python lacks gcc, python3-dev or libnghttp2-dev" >&2; exit 1; }
   auditwheel repair --wheel-dir "$dist" "$raw"/*.whl >"$raw/log" 2>&1 || { cat "$raw/log"; exit 1; }
   rm "$raw"/*.whl
 done

@@ -44,9 +44,9 @@ jobs:
       # Only the test's own environment is uncompiled. This step also installs Debian's packages.
       - run: ETCDKIT_PURE=1 make dev
       - run: make wheels wheel-test
-      - name: Keep the sources of one job
+      - name: Keep the sources and the portable wheel of one job
         if: matrix.runner != 'ubuntu-24.04' || matrix.python != '3.11'
-        run: rm dist/*.tar.gz
+        run: rm dist/*.tar.gz dist/*-none-any.whl
       - uses: actions/upload-artifact@v6
         with:
           name: wheel-${{ matrix.python }}-${{ matrix.runner }}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -112,17 +113,36 @@ def test_only_the_c_files_that_have_changed_are_compiled(tmp_path: Path) -> None
 def test_who_cannot_compile_is_told_what_is_missing(tmp_path: Path) -> None:
     def build(compiler: str) -> str:
         """Return what a build prints, which ends before anything is written."""
-        command = [sys.executable, "setup.py", "bdist_wheel"]
+        command = [sys.executable, "setup.py", "build_ext"]
         done = subprocess.run(
             command, cwd=REPOSITORY, env=os.environ | {"CC": compiler}, capture_output=True, text=True, check=False
         )
         assert (done.returncode, done.stdout) == (1, "")
         return done.stderr
 
-    text = "etcdkit is compiled on this machine, which lacks (Debian's names): "
+    text = "etcdkit's server cannot be compiled: this machine lacks (Debian's names) "
     assert build(str(tmp_path / "no-compiler")) == f"{text}gcc libc6-dev python3-dev libnghttp2-dev\n"
     # A compiler that finds all headers but one.
     compiler = tmp_path / "cc"
     compiler.write_text("#!/bin/sh\n! grep -q nghttp2\n")
     compiler.chmod(0o755)
     assert build(str(compiler)) == f"{text}libnghttp2-dev\n"
+
+
+def test_on_macos_the_compiler_is_told_where_homebrew_has_libnghttp2(tmp_path, monkeypatch):
+    (tmp_path / "include/nghttp2").mkdir(parents=True)
+    (tmp_path / "include/nghttp2/nghttp2.h").touch()
+    compiler = tmp_path / "cc"
+    compiler.write_text(f'#!/bin/sh\n! grep -q nghttp2 || echo "$@" | grep -qF -e -I{tmp_path}/include\n')
+    compiler.chmod(0o755)
+    monkeypatch.setenv("CC", str(compiler))
+    monkeypatch.setenv("HOMEBREW_PREFIX", str(tmp_path))
+    monkeypatch.setattr("setuptools.setup", lambda **settings: None)
+    monkeypatch.setattr(sys, "argv", ["setup.py"])
+    names = runpy.run_path(str(REPOSITORY / "setup.py"))
+    assert names["find_missing_packages"]() == ["libnghttp2-dev"]
+
+    monkeypatch.setattr(sys, "platform", "darwin")
+
+    assert names["find_missing_packages"]() == []
+    assert names["nghttp2_folders"]("lib") == [f"{tmp_path}/lib"]

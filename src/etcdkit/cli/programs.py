@@ -1,7 +1,7 @@
 """The programs that need the libraries of a server. `pip install .` leaves these libraries out.
 
 Without them `etcd` and `etcdutl` say in one line what to install, and so do the few commands of `etcdctl` that work on
-files of a server. A member and its client share one package, so this is the only difference between the two installs.
+files of a server. A member also needs the binding to libnghttp2, which an installation without a compiler lacks.
 """
 
 from __future__ import annotations
@@ -14,6 +14,14 @@ from etcdkit.base.processor import find_processor_fault
 
 # From a checkout: a package of this name in a registry would be somebody else's.
 INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
+BINDING: Final = "etcdkit.transport.http2._nghttp2"
+BUILD_TOOLS: Final = (
+    "Xcode's command line tools and Homebrew's libnghttp2"
+    if sys.platform == "darwin"
+    else "gcc, libc6-dev, python3-dev and libnghttp2-dev (Debian's names)"
+)
+NOT_ON_WINDOWS: Final = "does not work on Windows: use Linux or WSL"
+POSIX_MODULES: Final = ("fcntl", "resource")
 # The modules that the extra `server` in pyproject.toml brings.
 SERVER_LIBRARIES: Final = (
     "OpenSSL",
@@ -58,13 +66,20 @@ def etcdutl() -> int:
 
 def advice_for(error: ModuleNotFoundError) -> str:
     """Return what to install if a library of the server is missing. Raise `error` if it is about anything else."""
-    if (error.name or "").partition(".")[0] not in SERVER_LIBRARIES:
+    library = (error.name or "").partition(".")[0]
+    if sys.platform == "win32" and library in (*SERVER_LIBRARIES, *POSIX_MODULES):
+        return f"this command {NOT_ON_WINDOWS}"
+    if library not in SERVER_LIBRARIES:
         raise error
     return f"this needs the libraries of a server: {INSTALL}"
 
 
 def advice_before(program: str) -> str:
     """Return what to install before `program` can run; nothing if all libraries are there."""
+    if sys.platform == "win32":
+        return f"{program} {NOT_ON_WINDOWS}"
+    if program != "etcdutl" and find_spec(BINDING) is None:
+        return f"{program} needs a compiled installation: install {BUILD_TOOLS}, then run {INSTALL}"
     if any(find_spec(name) is None for name in SERVER_LIBRARIES):
         return f"{program} needs the libraries of a server: {INSTALL}"
     return ""
