@@ -94,6 +94,8 @@ def _left(instant: float) -> float | None:
 
 def _connect(url: Url, limits: Limits) -> socket.socket:
     if url.is_socket:
+        if not hasattr(socket, "AF_UNIX"):
+            raise NoResponse("unix sockets do not work on Windows")
         return _dial(socket.AF_UNIX, url.host, url.host, limits)
     if url.scheme not in DEFAULT_PORTS:
         raise NoResponse(f"unsupported protocol scheme {quote(url.scheme.encode())}")
@@ -133,7 +135,7 @@ def _dial(family: int, address: tuple[Any, ...] | str, shown: str, limits: Limit
         connection.close()
         if isinstance(error, TimeoutError) and until < limits.dial:
             raise
-        network = "unix" if family == socket.AF_UNIX else "tcp"
+        network = "unix" if isinstance(address, str) else "tcp"
         raise NoResponse(dial_text(shown, error, network), is_connection=True) from None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 
 from etcdkit.base import system
 
@@ -23,6 +24,11 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
 
 def sync_name(path: str | os.PathLike[str]) -> None:
     """Make the name of a new file durable, also in a folder that this user may write but not list. Raise OSError."""
+    if sys.platform == "win32":
+        # Windows cannot open a folder, and syncs only files that are open for writing. NTFS has a journal: see below.
+        with open(path, "r+b") as file:
+            system.fsync(file.fileno())
+        return
     try:
         sync_directory(os.path.dirname(path) or ".")
     except PermissionError:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import base64
 import os
 import re
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import IO, Final, NamedTuple
@@ -104,6 +105,8 @@ def read_pem(path: str) -> PemFile:
 def _open_in_memory() -> IO[bytes]:
     if hasattr(os, "memfd_create"):
         return open(os.memfd_create("pem"), "wb")
+    if sys.platform != "linux":
+        raise OSError("this system has no files in memory")
     # A Python that was built for an old C library lacks it, as conda-forge's does.
     import tempfile
 

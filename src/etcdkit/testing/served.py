@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -38,7 +39,8 @@ class Served(Access, Generic[AnyMember]):
 
         Raise NotInstalled if our etcd cannot run.
         """
-        advice = "" if executable else advice_before("etcd")
+        # Another etcd needs none of our libraries, but it is also started by fork.
+        advice = "" if executable and sys.platform != "win32" else advice_before("etcd")
         if advice:
             raise NotInstalled(advice)
         self._executable = executable

@@ -7,6 +7,7 @@ process.
 
 from __future__ import annotations
 
+import errno
 import io
 import os
 import signal
@@ -23,11 +24,15 @@ class _Descriptor(io.FileIO):
     def write(self, data: ReadableBuffer, /) -> int:
         try:
             return super().write(data)
-        except BrokenPipeError:
-            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-            os.kill(os.getpid(), signal.SIGPIPE)
-            raise
-        except OSError as error:  # Usually a full disk. The exit code tells scripts that the output is incomplete.
+        except OSError as error:
+            if sys.platform == "win32":
+                if error.errno in (errno.EPIPE, errno.EINVAL):  # Both mean a closed pipe. There is no SIGPIPE.
+                    os._exit(1)
+            elif isinstance(error, BrokenPipeError):
+                signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+                os.kill(os.getpid(), signal.SIGPIPE)
+                raise
+            # Usually a full disk. The exit code tells scripts that the output is incomplete.
             os.write(2, f"{os.path.basename(sys.argv[0])}: write error: {error.strerror}\n".encode())
             os._exit(1)
 
@@ -47,10 +52,13 @@ def print_error(text: str) -> None:
 def _dying(stream: TextIO | None) -> TextIO:
     if stream is None:  # The shell closed it: `etcdctl ... >&-`.
         return open(os.devnull, "w")  # noqa: SIM115
+    if sys.platform == "win32" and stream.isatty():
+        return stream  # Only Python's own stream converts UTF-8 for the console.
     buffer = io.BufferedWriter(_Descriptor(stream.fileno(), "w", closefd=False))
     return io.TextIOWrapper(
         buffer,
-        encoding=stream.encoding,
+        encoding="utf-8" if sys.platform == "win32" else stream.encoding,
+        newline="\n",
         errors="surrogateescape",
         line_buffering=getattr(stream, "line_buffering", False),
     )

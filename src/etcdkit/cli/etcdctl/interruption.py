@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -26,8 +27,13 @@ class Interruption:
     def __init__(self) -> None:
         self._has_come = False
         self._block: asyncio.Timeout | None = None
-        for number in (signal.SIGINT, signal.SIGTERM):
-            asyncio.get_running_loop().add_signal_handler(number, self._on_signal)
+        loop = asyncio.get_running_loop()
+        if sys.platform == "win32":  # Its event loop has no signal handlers, and SIGTERM cannot be caught.
+            for number in (signal.SIGINT, signal.SIGBREAK):
+                signal.signal(number, lambda *_: loop.is_closed() or loop.call_soon_threadsafe(self._on_signal))
+        else:
+            for number in (signal.SIGINT, signal.SIGTERM):
+                loop.add_signal_handler(number, self._on_signal)
 
     @asynccontextmanager
     async def stops_block(self) -> AsyncIterator[None]:

@@ -5,7 +5,7 @@
 With ETCDCTL_API=2 it is a different program, `etcdkit.cli.etcdctl2`.
 
 It must start fast: this module imports only what every command needs. The command's own module imports the rest.
-It needs no library but protobuf; commands that work on files of a server name what is missing for them.
+It needs only the client's libraries; commands that work on files of a server name what is missing for them.
 """
 
 from __future__ import annotations

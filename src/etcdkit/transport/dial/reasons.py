@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import sys
 from typing import Final
 
 _UNKNOWN_AUTHORITY: Final = "x509: certificate signed by unknown authority"
@@ -55,6 +56,15 @@ def logged_reason(error: BaseException) -> str:
     return start + _LOG_WORDS.get(text, text)
 
 
+def socket_error_text(number: int) -> str:
+    """Return the system's text for the error of a socket. On Windows, `os.strerror` does not know these numbers."""
+    if sys.platform == "win32":
+        import ctypes
+
+        return ctypes.FormatError(number).rstrip(".")
+    return os.strerror(number)
+
+
 def dial_text(address: str, error: BaseException | None, network: str = "tcp") -> str:
     """Return the text of Go's dialer. `address` is `host:port`, or a path."""
     if isinstance(error, UnicodeError | socket.gaierror):
@@ -64,7 +74,8 @@ def dial_text(address: str, error: BaseException | None, network: str = "tcp") -
     # asyncio has texts of its own, and puts those of a host with several addresses into one error without a number.
     first = str(error).partition("[Errno ")[2].partition("]")[0]
     if isinstance(error, OSError) and (number := error.errno or (int(first) if first.isdecimal() else 0)) > 0:
-        return f"dial {network} {address}: connect: {os.strerror(number).lower()}"
+        reason = socket_error_text(getattr(error, "winerror", None) or number)
+        return f"dial {network} {address}: connect: {reason.lower()}"
     return f"dial {network} {address}: {getattr(error, 'strerror', None) or str(error) or type(error).__name__}"
 
 

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import errno
-import os
 import socket
+import sys
 from collections.abc import Generator
 from contextlib import suppress
 from functools import partial
 from selectors import EVENT_READ, EVENT_WRITE
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.transport.dial.lookup import find_places, is_numeric_host, start_lookup
+from etcdkit.transport.dial.reasons import socket_error_text
 
 if TYPE_CHECKING:
     from etcdkit.transport.dial.steps import Wait
     from etcdkit.transport.grpc.client_call import Address
     from etcdkit.transport.grpc.race import Steps
+
+_CONNECTING: Final = errno.EWOULDBLOCK if sys.platform == "win32" else errno.EINPROGRESS
 
 
 class NoPreface(OSError):
@@ -49,12 +52,12 @@ def connect(sock: socket.socket, place: Any) -> Steps:
     """Connect a new socket."""
     sock.setblocking(False)
     number = sock.connect_ex(place)
-    if number == errno.EINPROGRESS:
+    if number == _CONNECTING:
         yield sock, EVENT_WRITE
         number = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
     if number:
-        raise OSError(number, os.strerror(number))
-    if sock.family != socket.AF_UNIX:
+        raise OSError(number, socket_error_text(number))
+    if sock.family in (socket.AF_INET, socket.AF_INET6):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 

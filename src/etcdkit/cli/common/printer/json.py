@@ -8,7 +8,7 @@ Fields have the order and the names of the .proto file. Exceptions, all from Go'
 
 from __future__ import annotations
 
-import os
+import sys
 from binascii import b2a_base64
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Final
@@ -82,7 +82,7 @@ def _value(value: object, hex_ids: bool) -> str:
 
 
 def _text(value: bytes) -> str:
-    return json_string(os.fsdecode(value))
+    return json_string(value.decode(sys.getfilesystemencoding(), "surrogateescape"))
 
 
 def json_bytes(value: bytes) -> str:

@@ -6,8 +6,9 @@ Upstream: etcdctl/ctlv3/command/check.go, whose loads, limits and texts these ar
 from __future__ import annotations
 
 import os
-import resource
 import signal
+import sys
+from contextlib import suppress
 from dataclasses import dataclass
 from types import FrameType
 from typing import Final
@@ -119,9 +120,13 @@ def run_datascale(session: Session, keys: int = 0) -> None:
 
 
 def _make_load(session: Session, size: Size, prefix: str, *, key_bytes: int, value_bytes: int) -> Load:
-    # The usual limit is 1024 files, and each client has a connection to each endpoint.
-    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    if sys.platform != "win32":
+        import resource
+
+        # The usual limit is 1024 files, and each client has a connection to each endpoint.
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        with suppress(ValueError):  # macOS may refuse its own hard limit
+            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     clients = [session.make_async_client() for _ in range(size.clients)]
     return Load(clients, prefix=os.fsencode(prefix), key_bytes=key_bytes, value_bytes=value_bytes)
 

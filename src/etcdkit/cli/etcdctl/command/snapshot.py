@@ -40,7 +40,7 @@ def run_save(session: Session) -> None:
     log = PrintedLog()
     version = download(session, log, endpoints[0], part)
     try:
-        os.rename(part, path)
+        os.replace(part, path)
     except OSError as error:
         os.unlink(part)
         raise Exit(INTERRUPTED, f"could not rename {part} to {path} ({reason_of(error)})") from None
