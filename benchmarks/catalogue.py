@@ -193,6 +193,14 @@ PYTHON_CLIENTS: Final = tuple(
         ("etcdkit-async", "aetcd", "400 at a time", 20_000),
     )
     for method in ("get", "put")
+) + (
+    PythonCalls(
+        row=request_row("python-h2-get-etcd3", "Python client on h2: get, one at a time, beside python-etcd3", 0.8),
+        ours="etcdkit-h2",
+        other="etcd3",
+        method="get",
+        calls=5_000,
+    ),
 )
 
 MEMORY_AFTER_PUTS: Final = MemoryAfterPuts(

@@ -2,13 +2,14 @@
 
     python python_calls.py LIBRARY get|put HOST:PORT CALLS
 
-LIBRARY is `etcdkit`, `etcdkit-async`, `aetcd` or `etcd3gw`. A synchronous library makes one call at a time, an
-asynchronous one has 400 under way on its connection. Prints seconds, and seconds of CPU.
+LIBRARY is `etcdkit`, `etcdkit-h2`, `etcdkit-async`, `aetcd`, `etcd3` or `etcd3gw`. A synchronous library makes one call
+at a time, an asynchronous one has 400 under way on its connection. Prints seconds, and seconds of CPU.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -35,14 +36,19 @@ async def run_async(call: Callable[[], Awaitable[Any]], calls: int) -> None:
 
 def measure_blocking(library: str, method: str, address: str, calls: int) -> tuple[float, float]:
     client: Any
-    if library == "etcdkit":
+    host, _, port = address.partition(":")
+    if library in ("etcdkit", "etcdkit-h2"):
         from etcdkit import Client
 
+        os.environ["ETCDKIT_HTTP2"] = "h2" if library == "etcdkit-h2" else "nghttp2"
         client = Client(address)
+    elif library == "etcd3":
+        import etcd3
+
+        client = etcd3.client(host=host, port=int(port))
     else:
         from etcd3gw.client import client as make_client
 
-        host, _, port = address.partition(":")
         client = make_client(host=host, port=int(port))
     client.put(KEY, VALUE)
     call = (lambda: client.put(KEY, VALUE)) if method == "put" else (lambda: client.get(KEY))
