@@ -146,7 +146,7 @@ def test_there_and_back_again(home: Home) -> None:
         assert look(server) == seen
 
 
-def test_ours_refuses_a_store_that_the_other_has_overtaken(home: Home) -> None:
+def test_ours_sets_aside_a_store_that_the_other_has_overtaken(home: Home) -> None:
     """The folder `store` was left while the real one went on: to serve it would take back what was acknowledged."""
     with home.start_ours() as server:
         write(server, seed=1, count=50)
@@ -156,10 +156,6 @@ def test_ours_refuses_a_store_that_the_other_has_overtaken(home: Home) -> None:
         write(server, seed=2, count=50)
         seen = look(server)
 
-    with pytest.raises(
-        RuntimeError, match="(?s)exited with 1 while starting.*another etcd has run on this data directory"
-    ):
-        home.start_ours()
-    shutil.rmtree(home.data_dir / "member" / "store")
     with home.start_ours() as server:
         assert look(server) == seen
+    assert any(home.data_dir.glob("member/replaced-*/member/store/current"))
