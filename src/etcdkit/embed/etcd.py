@@ -20,13 +20,14 @@ import logging
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.processor import find_processor_fault
+from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets, give_up_ticket
 from etcdkit.embed.certificate_log import log_expiries
@@ -52,6 +53,9 @@ from etcdkit.server.pauses import Pauses
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.server import Server
 
+if TYPE_CHECKING:
+    from etcdkit.embed.tracing import MemberTracing
+
 
 class Etcd:
     """One member and its listeners, on the running event loop."""
@@ -63,6 +67,7 @@ class Etcd:
         self._listeners = Listeners(config, log, self._loop)
         self._server: Server | None = None
         self._services: Services | None = None
+        self._tracing: MemberTracing | None = None
         self._is_stopped = False
         self._previous_exception_handler: Any = None
         self._is_watching_callbacks = False
@@ -108,6 +113,10 @@ class Etcd:
     async def _start(self, tls: MemberTls) -> None:
         config, log = self.config, self._log
         log_starting(log, config, member_initialized=config.has_wal)
+        if config.enable_distributed_tracing:
+            from etcdkit.embed.tracing import MemberTracing
+
+            self._tracing = MemberTracing(config, log)
         if config.memory_mlock:
             lock_memory(log)
         set_aside_replaced_store(DataDir(config.member_path.parent, config.wal_path), log)
@@ -125,7 +134,7 @@ class Etcd:
             local_server_version=config.behavior.version,
             cluster_version=server.membership.version or "to_be_decided",
         )
-        services = self._services = Services(server, config, tls, self._loop)
+        services = self._services = Services(server, config, tls, self._loop, self._tracing)
         self._listeners.connect(services.muxes)
         self._watch_over_callbacks(server.raft_loop)
         await server.start(services.listener)
@@ -194,6 +203,8 @@ class Etcd:
             await self._drain()
         finally:
             await self._close()
+            if self._tracing is not None:
+                await run_on_thread(self._tracing.export.close)
 
     async def _drain(self) -> None:
         """The peer ports stay open, because requests need raft. The metrics ports stay open for readiness probes."""

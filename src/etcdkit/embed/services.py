@@ -31,6 +31,7 @@ from etcdkit.transport.mux import RESERVED_BY_PEERS, Mux, ProtocolServer
 from etcdkit.transport.peer import PeerServer
 
 if TYPE_CHECKING:
+    from etcdkit.embed.tracing import MemberTracing
     from etcdkit.embed.web import Web
 
 # The value of --metrics that enables handling times.
@@ -40,13 +41,23 @@ EXTENSIVE: Final = "extensive"
 class Services:
     """All services of one member. `muxes` connect them to the ports, `listener` to the server."""
 
-    def __init__(self, server: Server, config: Config, tls: MemberTls, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self,
+        server: Server,
+        config: Config,
+        tls: MemberTls,
+        loop: asyncio.AbstractEventLoop,
+        tracing: MemberTracing | None = None,
+    ) -> None:
         self._server = server
         self._config = config
         self._tls = tls
         self._loop = loop
         self._bridges: list[HttpBridge] = []
         api = self._api = build_grpc_api(server, config, GuardedScheduler(loop, server.raft_loop))
+        if tracing is not None:
+            api.interceptors.put_first(tracing.interceptor.wrap)
+            api.dispatcher.on_proposal = tracing.interceptor.note_proposal
         grpc = self._grpc = GrpcServer(api.methods, loop=loop, limits=_limits(config))
         self._leader_since = LeaderSince(server.raft)
         self._web: Web | None = None  # built when the first HTTP/1.1 request comes

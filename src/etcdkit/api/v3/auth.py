@@ -97,6 +97,7 @@ class AuthApi:
 
     async def _propose_hashed(self, call: Call, kind: int, request: Any, password: bytes) -> bytes:
         request.hashedPassword = base64.b64encode(await self._passwords.hash(password))
+        self._dispatcher.note_proposal(call, request)
         answer = await self._service.call(kind, request, auth_info_of(call), lambda: not call.closed)
         return self._header.complete(answer)
 
@@ -114,6 +115,7 @@ class AuthApi:
             request = raft_internal_pb2.InternalAuthenticateRequest(
                 name=name, simple_token=self._auth.tokens.make_prefix()
             )
+            self._dispatcher.note_proposal(call, request)
             answer = await self._service.call(kinds.AUTHENTICATE, request, is_wanted=lambda: not call.closed)
             if revision == self._auth.revision:
                 return self._header.complete(answer)

@@ -41,10 +41,17 @@ class Dispatcher:
         self._next_call_id = 1
         # Gets each call whose answer is not small, with the size, before it is sent.
         self.on_large_answer: Callable[[Call, int], None] = lambda call, size: None
+        # Gets each call with its request before the proposal, if tracing is on.
+        self.on_proposal: Callable[[Call, object], None] | None = None
 
     def propose(self, call: Call, kind: int, request: Any, body: bytes) -> None:
         """Propose `request` and answer `call` with the result."""
+        self.note_proposal(call, request)
         self._service.submit(self.take_call_id(call), kind, request, body, auth_info_of(call))
+
+    def note_proposal(self, call: Call, request: object) -> None:
+        if self.on_proposal is not None:
+            self.on_proposal(call, request)
 
     def take_call_id(self, call: Call) -> int:
         call_id = self._next_call_id

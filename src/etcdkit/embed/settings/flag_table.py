@@ -108,8 +108,7 @@ _SOCKETS = (
     "`unix://a:1` is the socket `a:1` of the working directory, `unix:///run/etcd.sock` a path; `unixs` is with TLS."
 )
 _PEER_SOCKETS = "`unix://a:1` is the socket `a:1` of the working directory; `unixs` is with TLS."
-_TRACING = "This program makes no OpenTelemetry traces. Remove the flag; --metrics=extensive, --warning-unary-request-duration and --enable-pprof tell where time goes."
-_TRACING_DETAIL = "Means nothing without tracing, and that is refused."
+_TRACING = "Needs the extra `tracing`."
 _NO_PINGS = "The connection lasts for one discovery only and is not pinged."
 _MEMLOCK = "All memory of the process; needs CAP_IPC_LOCK or an infinite RLIMIT_MEMLOCK, or the start is refused."
 _DEFRAG_SERVES = (
@@ -204,11 +203,11 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("enable-log-rotation", "bool", "false", LOGGING, WORKS, "Rotate the one file in --log-outputs; 'stderr' or 'stdout' may be beside it."),
     ServerFlag("log-rotation-config-json", "string", LOG_ROTATION_DEFAULT, LOGGING, WORKS, "maxsize (MB), maxage (days), maxbackups, localtime and compress of the rotation."),
     # --- Tracing
-    ServerFlag("experimental-enable-distributed-tracing", "bool", "false", TRACING, REFUSED, "Send traces to a collector.", note=_TRACING),
-    ServerFlag("experimental-distributed-tracing-address", "string", "localhost:4317", TRACING, HARMLESS, "Address of the collector.", note=_TRACING_DETAIL),
-    ServerFlag("experimental-distributed-tracing-service-name", "string", "etcd", TRACING, HARMLESS, "Name of the service in traces.", note=_TRACING_DETAIL),
-    ServerFlag("experimental-distributed-tracing-instance-id", "string", "", TRACING, HARMLESS, "Id of this member in traces.", note=_TRACING_DETAIL),
-    ServerFlag("experimental-distributed-tracing-sampling-rate", "int", "0", TRACING, HARMLESS, "Traces kept among a million.", note=_TRACING_DETAIL),
+    ServerFlag("experimental-enable-distributed-tracing", "bool", "false", TRACING, WORKS, "Send traces to a collector.", note=_TRACING),
+    ServerFlag("experimental-distributed-tracing-address", "string", "localhost:4317", TRACING, WORKS, "Address of the collector."),
+    ServerFlag("experimental-distributed-tracing-service-name", "string", "etcd", TRACING, WORKS, "Name of the service in traces."),
+    ServerFlag("experimental-distributed-tracing-instance-id", "string", "", TRACING, WORKS, "Id of this member in traces."),
+    ServerFlag("experimental-distributed-tracing-sampling-rate", "int", "0", TRACING, WORKS, "Calls traced among a million that come without a trace."),
     # --- v2 proxy
     ServerFlag("proxy", "select", "off", PROXY, WORKS, "Be a v2 proxy: 'off', 'readonly' or 'on'.", choices=("off", "on", "readonly"), note="See proxies.md."),
     ServerFlag("proxy-failure-wait", "uint", "5000", PROXY, WORKS, "Milliseconds for which a failed endpoint is left alone.", "proxy_failure_wait_ms"),
@@ -253,11 +252,11 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("peer-skip-client-san-verification", "bool", "false", NEWER, WORKS, "Do not compare peers' addresses with their certificates.", key=NO_KEY),
     ServerFlag("log-format", "select", "json", NEWER, WORKS, "Shape of log lines: 'json' or 'console'.", choices=("console", "json")),
     ServerFlag("feature-gates", "gates", "", NEWER, WORKS, "Switches of 3.6 and 3.7, as comma-separated name=true pairs.", note="See [the gates](#feature-gates)."),
-    ServerFlag("enable-distributed-tracing", "bool", "false", NEWER, REFUSED, "Send traces to a collector.", note=_TRACING),
-    ServerFlag("distributed-tracing-address", "string", "localhost:4317", NEWER, HARMLESS, "Address of the collector.", note=_TRACING_DETAIL),
-    ServerFlag("distributed-tracing-service-name", "string", "etcd", NEWER, HARMLESS, "Name of the service in traces.", note=_TRACING_DETAIL),
-    ServerFlag("distributed-tracing-instance-id", "string", "", NEWER, HARMLESS, "Id of this member in traces.", note=_TRACING_DETAIL),
-    ServerFlag("distributed-tracing-sampling-rate", "int", "0", NEWER, HARMLESS, "Traces kept among a million.", note=_TRACING_DETAIL),
+    ServerFlag("enable-distributed-tracing", "bool", "false", NEWER, WORKS, "Send traces to a collector.", note=_TRACING),
+    ServerFlag("distributed-tracing-address", "string", "localhost:4317", NEWER, WORKS, "Address of the collector."),
+    ServerFlag("distributed-tracing-service-name", "string", "etcd", NEWER, WORKS, "Name of the service in traces."),
+    ServerFlag("distributed-tracing-instance-id", "string", "", NEWER, WORKS, "Id of this member in traces."),
+    ServerFlag("distributed-tracing-sampling-rate", "int", "0", NEWER, WORKS, "Calls traced among a million that come without a trace."),
     ServerFlag("discovery-endpoints", "strings", "", NEWER, WORKS, "Endpoints of the etcd cluster that helps members find each other.", key=NO_KEY),
     ServerFlag("discovery-token", "string", "", NEWER, WORKS, "Token that names the cluster to found.", key=NO_KEY),
     ServerFlag("discovery-dial-timeout", "duration", "2s", NEWER, WORKS, "Time to connect to the discovery service.", key=NO_KEY),

@@ -23,6 +23,7 @@ from etcdkit.transport.tls.ciphers import find_unknown_suite
 # Upstream's maxElectionMs: longer than any useful election timeout.
 ELECTION_TIMEOUT_MS_MAX: Final = 50_000
 HEARTBEATS_PER_ELECTION_MIN: Final = 5
+SAMPLING_RATE_MAX: Final = 1_000_000
 TLS_VERSIONS: Final = ("", "TLS1.2", "TLS1.3")
 
 
@@ -55,6 +56,15 @@ def check_config(config: Config) -> None:
         shown = format_duration(config.compact_hash_check_time_seconds)
         raise ConfigError(f"--experimental-compact-hash-check-time must be >0 (set to {shown})")
     _check_tls_versions(config)
+    if config.enable_distributed_tracing:
+        _check_sampling_rate(config.distributed_tracing_sampling_rate)
+
+
+def _check_sampling_rate(rate: int) -> None:
+    if not 0 <= rate <= SAMPLING_RATE_MAX:
+        wanted = "positive" if rate < 0 else f"less than {SAMPLING_RATE_MAX}"
+        # Upstream's text, with its spelling.
+        raise ConfigError(f"distributed tracing configurition is not valid: (tracing sampling rate must be {wanted})")
 
 
 def _check_urls(config: Config) -> None:

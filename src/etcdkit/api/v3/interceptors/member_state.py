@@ -52,6 +52,7 @@ class Interceptors:
         self._methods = methods
         self._open: dict[bytes, Handler] = {path: method.handler for path, method in methods.items()}
         self._traffic = traffic
+        self._wrap_first: Callable[[Handler], Handler] = lambda handler: handler
         for path, method in methods.items():
             method.handler = self._observe(path, method.handler)
         self._unguarded = {path: method.handler for path, method in methods.items()}
@@ -61,6 +62,12 @@ class Interceptors:
     @property
     def _is_replaying(self) -> bool:
         return self._replay is not None and self._replay.is_running
+
+    def put_first(self, wrap: Callable[[Handler], Handler]) -> None:
+        """Install an interceptor before all others. Call it at most once."""
+        self._wrap_first = wrap
+        for method in self._methods.values():
+            method.handler = wrap(method.handler)
 
     def refresh(self) -> None:
         """Install or remove interceptors. Call it when the leader, this member's role or authentication may change."""
@@ -75,7 +82,7 @@ class Interceptors:
                 handler = self._guard_by_user(path, method, handler)
             if has_fault:
                 handler = self._guard(path, method, handler)
-            method.handler = self._observe(path, handler) if any(guards) else self._unguarded[path]
+            method.handler = self._wrap_first(self._observe(path, handler) if any(guards) else self._unguarded[path])
 
     def shut(self) -> None:
         """The member has failed: from now on every call gets the error that it has stopped."""

@@ -1,4 +1,4 @@
-"""Takes the calls of the v3 API to `Traffic`. It is the outermost interceptor, so it sees the refusals of the others.
+"""Takes the calls of the v3 API to `Traffic`. Only tracing runs before it, so it sees other interceptors' refusals.
 
     unary methods                      the handler gets an `ObservedCall`, which notes the answer
     streams with one request           the same, from that request on (locks, elections, snapshots, streamed ranges)
@@ -169,10 +169,11 @@ class ObservedCall(Visit):
         self._is_identified = True
         if not self._facts.is_login:  # a token that is sent with a login may be one that has expired
             self.username = self._interceptor.find_username(call)
-        if not isinstance(call, LocalCall):
+        local = call.connection  # a LocalCall is its own connection, also behind the wrapper of a traced call
+        if not isinstance(local, LocalCall):
             self.certificate = call.peer_common_name() or b""
             return
-        origin = call.origin
+        origin = local.origin
         if isinstance(origin, ObservedCall):
             self.api, self.certificate, self._outer, self.weight = origin.api, origin.certificate, origin.method, 0
         elif isinstance(origin, WebOrigin):
