@@ -45,6 +45,7 @@ def open_backend(
             batch_limit=config.batch_limit,
             map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
             wake=wake,
+            log=log,
         )
 
     backend = open_it()

@@ -20,14 +20,17 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.page_file import PageFile, Roots
-from etcdkit.storage.backend.salvage import Gap, read_pages
+from etcdkit.storage.backend.salvage import Gap, Salvage, read_pages
+from etcdkit.storage.backend.store_version import expects_checksums
 from etcdkit.storage.backend.unfinished_commit import Item, read_unfinished
+from etcdkit.storage.backend.verified_salvage import read_verified
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision, is_revision
 
 Take = Callable[[Bucket, bytes, bytes], None]
+Walk = Callable[[PageFile, Roots, Take], Salvage]
 # Items between two commits of a copy.
 COMMIT_ITEMS = 20_000
 _ZERO_SECTOR = bytes(511)  # its last byte may be the padding after a record
@@ -74,7 +77,9 @@ class DatabaseState:
     missing_records: int | None = 0
     is_openable: bool = False  # by LMDB, as it is
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
-    # Pages have no checksums. These records can be read, but show signs of damage.
+    has_checksums: bool = False
+    unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
+    # These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
     member_ids: set[int] = field(default_factory=set)  # removed ones, too
     compared_after: int = 0  # the values after this revision were compared with the log
@@ -82,6 +87,10 @@ class DatabaseState:
     @property
     def is_whole(self) -> bool:
         return not self.gaps
+
+    @property
+    def is_doubtful(self) -> bool:
+        return bool(self.suspects or self.unverified)
 
     @property
     def key_gaps(self) -> list[Gap]:
@@ -187,37 +196,45 @@ class _Summary:
 def _read_store(path: Path) -> list[DatabaseState]:
     """Return the newer state of a store, and the older one if the newer is damaged."""
     states: list[DatabaseState] = []
+    has_checksums = expects_checksums(path.parent.parent)
+    walk: Walk = read_verified if has_checksums else read_pages
     file = PageFile(path)
     try:
         for roots in file.roots:
             summary = _Summary()
-            salvage = read_pages(file, roots, summary.take)
+            salvage = walk(file, roots, summary.take)
             emptied = summary.find_emptied()
             state = DatabaseState(
                 name=str(path),
-                read=partial(_read_states, path, [roots], emptied),
+                read=partial(_read_states, walk, path, [roots], emptied),
                 index=summary.index,
                 revision=summary.revision,
                 member_ids=summary.member_ids,
                 gaps=salvage.gaps + emptied,
                 missing_records=None if emptied else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
-                unfinished=[] if states else read_unfinished(file, roots, summary.newest),
-                # A lost sector that is not within one value also hits the head of a record, which is noticed.
-                suspects=summary.with_zero_sector + (summary.with_zero_end if salvage.damaged_pages else []),
+                has_checksums=has_checksums,
+                unverified=salvage.unverified,
             )
+            is_verified = has_checksums and buckets.KEY not in salvage.unverified
+            # Copies of rejected records at the end would look like those of an unfinished commit.
+            if not states and not (is_verified and any(gap.before is None for gap in state.key_gaps)):
+                state.unfinished = read_unfinished(file, roots, summary.newest)
+            if not is_verified:
+                # A lost sector that is not within one value also hits the head of a record, which is noticed.
+                state.suspects = summary.with_zero_sector + (summary.with_zero_end if salvage.damaged_pages else [])
             states.append(state)
             if state.is_openable:
                 return states
         if len(states) == 2:  # What is damaged in the newer state may be whole in the older one.
-            states[0].read = partial(_read_states, path, file.roots, states[0].gaps)
+            states[0].read = partial(_read_states, walk, path, file.roots, states[0].gaps)
             states[0].older_index = states[1].index
     finally:
         file.close()
     return states
 
 
-def _read_states(path: Path, states: list[Roots], gaps: list[Gap], take: Take) -> None:
+def _read_states(walk: Walk, path: Path, states: list[Roots], gaps: list[Gap], take: Take) -> None:
     """Give the items of the first state, after those of the second one that lie in the gaps."""
 
     def take_missing(bucket: Bucket, key: bytes, value: bytes) -> None:
@@ -231,8 +248,8 @@ def _read_states(path: Path, states: list[Roots], gaps: list[Gap], take: Take) -
     file = PageFile(path)
     try:
         for roots in states[1:]:
-            read_pages(file, roots, take_missing)
-        read_pages(file, states[0], take_intact)
+            walk(file, roots, take_missing)
+        walk(file, states[0], take_intact)
     finally:
         file.close()
 

@@ -150,8 +150,8 @@ class _Work:
         database: StoreReader | BoltReader | None = None
         if is_current and not any(map(changes_database, later)):
             try:
-                database = self._data_dir.open_database()
-            except StorageError as error:  # what surrounds the file is damaged
+                database = self._open_verified()
+            except StorageError as error:  # what surrounds the records is damaged
                 self.notes.append(str(error))
             else:
                 self.notes.append(f"the database is whole, up to raft index {base.index}")
@@ -169,6 +169,15 @@ class _Work:
             )
         return database
 
+    def _open_verified(self) -> StoreReader | BoltReader:
+        with ExitStack() as stack:
+            database = self._data_dir.open_database()
+            stack.callback(database.close)
+            if isinstance(database, StoreReader):
+                database.verify()
+            stack.pop_all()
+        return database
+
     def _choose(self) -> DatabaseState:
         """Return the state to begin with."""
         states = [*self._states]
@@ -182,7 +191,9 @@ class _Work:
             if state.is_whole and self._log.reaches_from(state.index) >= newest and self._promise(state) >= revision
         ]
         if complete:
-            return max(complete, key=lambda each: (self._log.reaches_from(each.index), not each.suspects, each.index))
+            return max(
+                complete, key=lambda each: (self._log.reaches_from(each.index), not each.is_doubtful, each.index)
+            )
         return max(states, key=self._promise, default=DatabaseState(name="the log alone", read=lambda take: None))
 
     def _promise(self, state: DatabaseState) -> int:
@@ -372,7 +383,9 @@ class _Work:
         self.uncertain += self._suspects[:_SUSPECTS_NAMED_MAX]
         if len(self._suspects) > _SUSPECTS_NAMED_MAX:
             self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be damaged")
-        if self._base.compared_after > 1:
+        if names := ", ".join(buckets.NAMES[bucket].decode() for bucket in self._base.unverified):
+            self.uncertain.append(f"records whose checksums are lost were taken as they are, in the buckets: {names}")
+        if self._base.compared_after > 1 and not self._base.has_checksums:
             self.notes.append(
                 f"values up to revision {self._base.compared_after} cannot be compared with the log, "
                 "so a changed byte in one of them is not noticed"

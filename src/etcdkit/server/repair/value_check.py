@@ -1,4 +1,4 @@
-"""Compares the values of a database with the log: pages have no checksums, but the records of the log do.
+"""Compares the values of a database with the log. That also finds damage that is older than a store's checksums.
 
 A record that the entries in the log made must have the key and the value of one of their puts. These are all records if
 the log reaches back to an empty database. Otherwise they are those after a put that is followed by exactly as many

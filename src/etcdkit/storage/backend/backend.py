@@ -18,9 +18,10 @@ poll() has something new to do.
 
 from __future__ import annotations
 
+import logging
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -29,6 +30,7 @@ import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.committer import Committer
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.defragment_job import DefragmentJob
 from etcdkit.storage.backend.export_job import ExportJob
 from etcdkit.storage.backend.hashing import HashJob
@@ -36,7 +38,9 @@ from etcdkit.storage.backend.install_job import InstallJob
 from etcdkit.storage.backend.jobs import Jobs
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.map_size import MAP_BYTES
+from etcdkit.storage.backend.migration import add_checksums
 from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.scrub import scrub_steps
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
@@ -86,12 +90,18 @@ class Backend(Layers):
         batch_limit: int = 10_000,
         map_size: int = MAP_BYTES,
         wake: Callable[[], None] | None = None,
+        log: logging.Logger | None = None,
     ) -> Backend:
-        """Open the store in `directory`/store (a member's folder); create an empty one if there is none."""
+        """Open the store in `directory`/store (a member's folder); create an empty one if there is none.
+
+        A member passes its `log`: then the store of an earlier release is migrated. Offline tools keep the schema.
+        """
         store = StoreFolder(Path(directory) / "store")
         version: StoreVersion | None = None
         try:
             version = store.open_current(map_size)
+            if log is not None and not version.has_checksums:
+                add_checksums(store, version, log)
             return cls(
                 store,
                 version,
@@ -104,6 +114,8 @@ class Backend(Layers):
             if version is not None:
                 version.close()
             store.close()
+            if version is not None and isinstance(error, LMDB_DAMAGE):
+                raise version.damaged(str(error)) from error
             if isinstance(error, (lmdb.Error, OSError)):
                 raise StorageError(f"cannot open the store {store.directory}: {error}") from error
             raise
@@ -119,6 +131,8 @@ class Backend(Layers):
         """Advance the commit and the jobs without blocking. Call it every turn; `now` is a monotonic clock."""
         if self.error is not None:
             raise StorageError(f"the backend has failed: {self.error}") from self.error
+        if self.version.damage is not None:  # a view or a job has found it
+            self._poison(self.version.damage)
         try:
             self._committer.poll(now)
             if self._appended.has_garbage:
@@ -195,7 +209,7 @@ class Backend(Layers):
         self._is_closed = True
         self._jobs.cancel()
         try:
-            if self.error is None and self.is_at_boundary:
+            if self.error is None and self.version.damage is None and self.is_at_boundary:
                 self.flush()
         finally:
             self._committer.abandon()
@@ -244,6 +258,15 @@ class Backend(Layers):
         if not self.is_at_boundary:
             raise InvariantError("hash inside of an entry")
         return HashJob(self.open_view(), consistent_index=self._index)
+
+    @property
+    def has_checksums(self) -> bool:
+        """False if the disk had no room for the migration."""
+        return self.version.has_checksums
+
+    def start_scrub(self) -> Generator[int, None, None]:
+        """Begin to verify all that is committed. Each step yields the bytes that it read, or raises StorageError."""
+        return scrub_steps(lambda: self._reader)
 
     def hash(self) -> int:
         """Return the hash of everything, blocking."""

@@ -7,7 +7,7 @@ for the GIL with a busy loop needs 0.4 ms per item on average (10,000 items: 4.3
 thread runs only begin and commit: they block, and LMDB ties them to one thread. Measurements:
 docs/design.md.
 
-One transaction holds everything, including the consistent index and the term.
+One transaction holds everything, including the consistent index, the term and the checksums.
 """
 
 from __future__ import annotations
@@ -16,17 +16,15 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final
 
-import lmdb
-
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, Tables
-from etcdkit.storage.backend.long_keys import stored_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
+from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 
-# Limits for one call, so that a turn of the loop stays short: about 60 us.
+# Limits for one call, so that a turn of the loop stays short: about 0.3 ms.
 SLICE_ITEMS: Final = 512
 SLICE_BYTES: Final = 256 * 1024
 # Records to delete are old: their pages may have to come from the disk, half a millisecond each.
@@ -40,13 +38,11 @@ _COMMITTING: Final = 2
 class _Run:
     """The remaining writes of one table: that of a bucket, or one part of the appended records."""
 
-    __slots__ = ("bucket", "items", "is_append")
+    __slots__ = ("bucket", "items")
 
     def __init__(self, bucket: Bucket, table: Table) -> None:
         self.bucket = bucket
         self.items: Iterator[tuple[bytes, Any]] = iter(table.items())
-        # Revisions mostly grow: appending skips the search and fills pages completely instead of half.
-        self.is_append = bucket == buckets.KEY
 
 
 class Commit:
@@ -67,17 +63,20 @@ class Commit:
         self._worker = worker
         self._tables = tables
         self._appended = appended
-        self._has_deletes = has_deletes
         bytes_per_item = buffer_bytes // max(1, buffer_items) + 1
         self._slice_items = max(1, min(SLICE_DELETES if has_deletes else SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
         self._stage = _BEGINNING
         self._txn: Any = None
+        self._writer: BackendWriter | None = None
         self._runs: list[_Run] = []
         env = version.env
         worker.submit(lambda: env.begin(write=True))
 
     def advance(self) -> bool:
-        """Do what can be done without blocking; return whether the commit is on disk. Raise StorageError."""
+        """Do what can be done without blocking; return whether the commit is on disk.
+
+        Raise StorageError or lmdb.Error.
+        """
         if self._stage == _FILLING:
             self._fill_slice()
             return False
@@ -85,8 +84,10 @@ class Commit:
             return False
         result = self._worker.take_result()
         if self._stage == _COMMITTING:
+            self._version.confirm_commit()
             return True
         self._txn = result
+        self._writer = BackendWriter(self._version, result)
         # The appended records come first: the buffer may delete some of them.
         self._runs = [_Run(buckets.KEY, part) for part in self._appended]
         self._runs += [_Run(bucket, self._tables[bucket]) for bucket in buckets.ALL if self._tables[bucket]]
@@ -114,36 +115,15 @@ class Commit:
             self._worker.take_result()
 
     def _fill_slice(self) -> None:
-        runs = self._runs
-        if not runs:
+        assert self._writer is not None
+        if not self._runs:
+            self._writer.finish()
+            self._writer = None  # its cursor is freed on this thread
             self._stage = _COMMITTING
             self._worker.submit(self._txn.commit)
             return
-        try:
-            if self._write_slice(runs[0]):
-                runs.pop(0)
-        except lmdb.Error as error:
-            raise StorageError(f"backend: {error}") from error
-
-    def _write_slice(self, run: _Run) -> bool:
-        """Write the next items of a bucket; return whether it is complete."""
+        run = self._runs[0]
         items = list(islice(run.items, self._slice_items))
-        is_complete = len(items) < self._slice_items
-        db, has_long_keys = self._version.dbs[run.bucket], run.bucket in buckets.WITH_LONG_KEYS
-        if self._has_deletes:
-            for key, value in items:
-                if value is None:
-                    self._txn.delete(stored_key(key) if has_long_keys else key, b"", db)
-            items = [item for item in items if item[1] is not None]
-        if has_long_keys:
-            items = [stored_item(key, value) for key, value in items]
-        with self._txn.cursor(db) as cursor:
-            if run.is_append:
-                _, added = cursor.putmulti(items, append=True)
-                if added == len(items):
-                    return is_complete
-                run.is_append = False  # LMDB skips keys that do not ascend: put the whole slice again without append.
-            _, added = cursor.putmulti(items)
-        if added != len(items):
-            raise StorageError(f"backend: LMDB took {added} of {len(items)} items")
-        return is_complete
+        self._writer.write(run.bucket, items)
+        if len(items) < self._slice_items:
+            self._runs.pop(0)

@@ -1,19 +1,24 @@
 """Defragmentation while the member serves requests: a compact copy becomes the next store version.
 
-    waiting -> committing -> copying (worker thread) -> moving the pointer (worker thread) -> swapped -> done
+    waiting -> committing -> copying (worker thread) -> verifying -> moving the pointer (worker thread) -> done
 
 During the copy, writes go into the live buffer and reads use the old version. Both versions hold the same committed
 content when the pointer moves, so after a crash at any moment one complete version is current.
+
+LMDB copies pages, with any damage in them. So the copy is verified, in slices on the loop thread (see commit.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
+from contextlib import closing
 from pathlib import Path
 from typing import Final, Protocol
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs import Host, JobError
+from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
 
@@ -23,8 +28,9 @@ READ_BYTES: Final = 8 * 1024 * 1024
 _WAITING: Final = 0
 _COMMITTING: Final = 1
 _COPYING: Final = 2
-_POINTING: Final = 3
-_OVER: Final = 4
+_VERIFYING: Final = 3
+_POINTING: Final = 4
+_OVER: Final = 5
 
 
 class DefragmentHost(Host, Protocol):
@@ -45,6 +51,7 @@ class DefragmentJob:
         self._stage = _WAITING
         self._error: JobError | None = None
         self._new: StoreVersion | None = None
+        self._verifying: Generator[bool, None, None] | None = None
 
     def poll(self) -> bool:
         """Return whether the new store version is in use. Raise JobError if the job failed."""
@@ -61,6 +68,8 @@ class DefragmentJob:
             if not self._host.is_committing():
                 self._worker.submit(_copy_of(self._store, self._host.version, self._map_size))
                 self._stage = _COPYING
+        elif self._stage == _VERIFYING:
+            self._verify_slice()
         elif self._worker.is_done():
             self._on_worker_done()
 
@@ -74,7 +83,7 @@ class DefragmentJob:
             return not self._host.is_committing() and self._host.may_hold(self)
         if self._stage == _COMMITTING:
             return not self._host.is_committing()
-        return self._worker.is_done()
+        return self._stage == _VERIFYING or self._worker.is_done()
 
     def cancel(self) -> None:
         """Wait for the thread, then stop. The next open of the store removes an unfinished version."""
@@ -87,7 +96,27 @@ class DefragmentJob:
             new = self._new or result
             if new is not None:
                 new.close()
+        elif self._stage == _VERIFYING:
+            assert self._new is not None and self._verifying is not None
+            self._verifying.close()
+            self._new.close()
         self._end("defragmentation: cancelled")
+
+    def _verify_slice(self) -> None:
+        new = self._new
+        assert new is not None and self._verifying is not None
+        try:
+            if next(self._verifying, False):
+                return
+        except StorageError as error:  # if the original is damaged, the backend's next poll raises that
+            new.close()
+            self._store.remove(new.path)
+            self._end(f"defragmentation: {error}")
+            return
+        self._worker.submit(
+            lambda: self._store.finish_version(new.path, origin="defragmentation", has_checksums=new.has_checksums)
+        )
+        self._stage = _POINTING
 
     def _on_worker_done(self) -> None:
         if self._stage == _COPYING:
@@ -96,10 +125,9 @@ class DefragmentJob:
             except StorageError as error:
                 self._end(f"defragmentation: {error}")
                 return
-            new = self._new
-            assert new is not None
-            self._worker.submit(lambda: self._store.finish_version(new.path, origin="defragmentation"))
-            self._stage = _POINTING
+            assert self._new is not None
+            self._verifying = verify_copy(self._host.version, self._new)
+            self._stage = _VERIFYING
             return
         assert self._new is not None
         try:
@@ -122,6 +150,18 @@ class DefragmentJob:
         self._host.release_commits(self)
 
 
+def verify_copy(old: StoreVersion, new: StoreVersion) -> Generator[bool, None, None]:
+    """Yield True after each slice. Raise StoreDamaged if `old` is damaged, StorageError if only its copy is."""
+    new.expected_totals = old.expected_totals[:]
+    try:
+        with closing(BackendReader(new)) as reader:
+            yield from reader.verify_steps()
+    except StoreDamaged as error:
+        with closing(BackendReader(old)) as reader:
+            yield from reader.verify_steps()
+        raise StorageError(f"the copy {new.path} differs from the store, which is intact: {error.what}") from error
+
+
 def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[], StoreVersion]:
     """Return the task that copies `old` into a new store version and opens it."""
 
@@ -129,7 +169,7 @@ def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[
         path = store.copy_version(old)
         try:
             _read_into_cache(path / "data.mdb")
-            return StoreVersion(path, map_size=map_size)
+            return StoreVersion(path, map_size=map_size, has_checksums=old.has_checksums)
         except (OSError, StorageError):
             store.remove(path)
             raise

@@ -12,6 +12,7 @@ bolt.export.
 from __future__ import annotations
 
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -26,6 +27,10 @@ from etcdkit.storage.backend.jobs import Host, JobError
 OPEN_SECONDS_MAX: Final = 30.0
 # The child may be so far ahead of the reader.
 STREAM_BUFFER_BYTES: Final = 1 << 20
+# The child's exit status if the store is damaged. Its last line then says what is.
+EXIT_DAMAGED: Final = 3
+# How LMDB ends a process on a damaged page.
+CRASH_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 
 _WAITING: Final = 0
 _COMMITTING: Final = 1
@@ -47,6 +52,7 @@ class ExportJob:
         self.term: int | None = None
         self._size: int | None = None
         self._host = host
+        self._version = host.version  # the one that the child reads
         self._stage = _WAITING
         self._error: JobError | None = None
         self._child: subprocess.Popen[bytes] | None = None
@@ -116,6 +122,8 @@ class ExportJob:
         # -P: no module of the working directory may replace one of ours, or of Python's.
         command = [sys.executable, "-P", "-m", "etcdkit.storage.bolt.export"]
         arguments = [str(self._host.version.path), str(self.index), str(self._child_end.fileno())]
+        arguments.append(b"".join(self._host.version.expected_totals).hex())
+        self._version = self._host.version
         self._child = subprocess.Popen(
             command + arguments,
             stdin=subprocess.DEVNULL,
@@ -158,7 +166,12 @@ class ExportJob:
     def _last_words(self) -> str:
         assert self._child is not None and self._child.stderr is not None
         text = self._child.stderr.read().decode(errors="replace").strip()
-        return text.rpartition("\n")[2] or f"the child ended with status {self._child.wait()}"
+        last_line, status = text.rpartition("\n")[2], self._child.wait()
+        if status == EXIT_DAMAGED:
+            return str(self._version.damaged(last_line))
+        if -status in CRASH_SIGNALS:
+            return str(self._version.damaged(f"reading it ended an export with {signal.Signals(-status).name}"))
+        return last_line or f"the child ended with status {status}"
 
     def _fail(self, text: str) -> None:
         self._error = JobError(text)

@@ -25,10 +25,12 @@ from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
 from etcdkit.storage.backend.cache import ValueCache
 from etcdkit.storage.backend.commit import Commit
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
 from etcdkit.storage.backend.store_version import StoreVersion
+from etcdkit.storage.backend.verifier import Verifier
 from etcdkit.storage.backend.view import BackendView
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.schema import buckets, meta
@@ -63,7 +65,10 @@ class Layers:
         self._boundary_ops = 0  # Invariant: equals live_ops exactly when no entry is half applied.
         self._cache = ValueCache()
         self._index = self._term = self._frozen_index = self._committed_index = 0
+        self._checksum_bytes = 0  # The most that this store version has had: freed pages stay in its file.
         self._renew_reader()
+        # A member reads the bucket `key` anyway, to build its index.
+        self._reader.verify([bucket for bucket in buckets.ALL if bucket != buckets.KEY])
         self._read_indexes()
 
     # -- writing
@@ -116,12 +121,19 @@ class Layers:
             value = self._frozen[bucket].get(key, _MISSING)
             if value is _MISSING:
                 try:
-                    value = self._reader.get(bucket, key)
-                except lmdb.Error as error:
+                    return self._read_record(key) if bucket == buckets.KEY else self._reader.get(bucket, key)
+                except (lmdb.Error, StorageError) as error:
                     self._poison(error)
-                if value is None and bucket == buckets.KEY:
-                    return self._appended.get(key)
         return value  # type: ignore[no-any-return]
+
+    def _read_record(self, record: bytes) -> bytes | None:
+        """Return a record of the bucket `key` that is in neither buffer."""
+        value: bytes | None = self._get_stored(record, None, self._records_db)
+        if value is None and (appended := self._appended.get(record)) is not None:
+            return appended
+        if self._verifier is not None:
+            self._verifier.verify(buckets.KEY, record, value)
+        return value
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
         """Return the values of the first of `records` of the bucket `key`: at least one, and up to READ_BYTES_MAX.
@@ -133,7 +145,6 @@ class Layers:
     def _fetch_records(self, records: Sequence[bytes]) -> list[bytes | None]:
         live: Table = self._live[buckets.KEY]
         frozen: Table = self._frozen[buckets.KEY]
-        get, db = self._reader.get_stored, self._reader.dbs[buckets.KEY]
         values: list[bytes | None] = []
         size = 0
         give_back_at, faults = time.perf_counter() + READ_SECONDS_MAX, -1
@@ -145,9 +156,7 @@ class Layers:
                 elif record in frozen:
                     value = frozen[record]
                 else:
-                    value = get(record, None, db)
-                    if value is None:
-                        value = self._appended.get(record)
+                    value = self._read_record(record)
                 values.append(value)
                 if value is not None:
                     size += len(value)
@@ -157,7 +166,7 @@ class Layers:
                     known, faults = faults, system.count_major_faults()
                     if 0 <= known < faults:
                         break
-        except lmdb.Error as error:
+        except (lmdb.Error, StorageError) as error:
             self._poison(error)
         return values
 
@@ -177,7 +186,10 @@ class Layers:
         overlays = [{**self._frozen[bucket], **self._live[bucket]} for bucket in buckets.ALL]
         try:
             return BackendView(self.version, overlays, self._appended.parts[:])
-        except StorageError as error:  # too many read transactions are open: the store itself is fine
+        except StorageError as error:
+            if self.version.damage is not None:
+                self._poison(error)
+            # Too many read transactions are open: the store itself is fine.
             raise JobError(f"view: {error}") from error
 
     @property
@@ -206,8 +218,8 @@ class Layers:
         return self._used_bytes + self.live_bytes + self._frozen_bytes
 
     def overhead_bytes(self) -> int:
-        """Return by how much the same content is larger here than in bbolt, which puts small buckets on one page."""
-        return min(buckets.COUNT * self._page_bytes, self._file_bytes)
+        """Return by how much the same content is larger here than in bbolt: a page for each bucket, and checksums."""
+        return min(buckets.COUNT * self._page_bytes + self._checksum_bytes, self._file_bytes)
 
     # -- for the committer
 
@@ -251,6 +263,8 @@ class Layers:
 
     def switch_version(self, version: StoreVersion) -> None:
         """Read the last commit of `version` from now on."""
+        if version is not self.version:
+            self._checksum_bytes = 0
         old_reader, self.version = self._reader, version
         self._renew_reader()
         old_reader.close()
@@ -284,21 +298,33 @@ class Layers:
         self._has_deletes = False
 
     def _read_indexes(self) -> None:
-        self._index = meta.decode_u64(self._reader.get(buckets.META, meta.CONSISTENT_INDEX))
-        self._term = meta.decode_u64(self._reader.get(buckets.META, meta.TERM))
+        index, term = self._reader.get(buckets.META, meta.CONSISTENT_INDEX), self._reader.get(buckets.META, meta.TERM)
+        if index is None and term is not None:  # it was lost before the store got its checksums
+            raise self.version.damaged("the applied index is missing")
+        self._index, self._term = meta.decode_u64(index), meta.decode_u64(term)
         self._frozen_index = self._committed_index = self._index
 
     def _renew_reader(self) -> None:
         self._reader = BackendReader(self.version)
+        self._verifier: Verifier | None = self._reader.verifier
+        self._get_stored: Any = self._reader.get_stored
+        self._records_db: Any = self._reader.dbs[buckets.KEY]
+        self._checksum_bytes = max(self._checksum_bytes, self.version.checksum_bytes(self._reader.txn))
         self._page_bytes = int(self.version.env.stat()["psize"])
         self._file_bytes = self.version.file_bytes()
         self._used_bytes = min(self._file_bytes, self.version.used_bytes(self._reader.txn))
 
     def _poison(self, error: Exception) -> NoReturn:
         failure = error if isinstance(error, StorageError) else StorageError(f"backend: {error}")
-        if self.error is None:
+        if isinstance(error, LMDB_DAMAGE) or isinstance(error.__cause__, LMDB_DAMAGE):
+            self.version.damaged(str(error))
+        if self.version.damage is not None:
+            failure = self.version.damage
+        elif self.error is None:
             failure = explain_failure(failure, self.version.path)
         self._set_failed(failure)
+        if failure is error:
+            raise failure
         raise failure from error
 
     def _set_failed(self, failure: StorageError) -> None:

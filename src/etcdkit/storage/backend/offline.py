@@ -7,6 +7,7 @@ the next store version. After a crash at any moment either the old or the new on
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -14,8 +15,9 @@ from types import TracebackType
 import lmdb
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.defragment_job import verify_copy
 from etcdkit.storage.backend.reader import BackendReader, Item
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, expects_checksums
 from etcdkit.storage.schema import buckets
 
 
@@ -36,8 +38,14 @@ class StoreReader:
             current = self._store.find_current()
             if current is None:
                 raise StorageError(f"{directory} holds no store")
-            self._version = StoreVersion(current, readonly=True, is_shared=False)
-            self._reader = BackendReader(self._version)
+            self._version = StoreVersion(
+                current, readonly=True, is_shared=False, has_checksums=expects_checksums(directory)
+            )
+            try:
+                self._reader = BackendReader(self._version)
+            except BaseException:
+                self._version.close()
+                raise
         except BaseException:
             self._store.close()
             raise
@@ -53,6 +61,10 @@ class StoreReader:
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
         """Yield the items of a bucket in order, in lists."""
         return self._reader.iterate_chunks(buckets.BY_NAME[bucket], b"", None)
+
+    def verify(self) -> None:
+        """Read everything. Raise StoreDamaged."""
+        self._reader.verify()
 
     def close(self) -> None:
         """End the read transaction and release the lock."""
@@ -76,23 +88,32 @@ def defragment_store(directory: Path, on_begin: Callable[[StoreSize], None]) -> 
         current = store.find_current()
         if current is None:
             raise StorageError(f"{directory} holds no store")
-        old = StoreVersion(current, readonly=True)
+        old = StoreVersion(current, readonly=True, has_checksums=expects_checksums(directory))
         try:
             on_begin(_size_of(old))
             new = store.copy_version(old)
+            size = _verify_copy(store, old, new)
         except (lmdb.Error, OSError) as error:
             raise StorageError(f"cannot copy {current}: {error}") from error
         finally:
             old.close()
-        store.finish_version(new, origin="defragmentation")
+        store.finish_version(new, origin="defragmentation", has_checksums=old.has_checksums)
         store.remove(current)
-        copy = StoreVersion(new, readonly=True, is_shared=False)
-        try:
-            return _size_of(copy)
-        finally:
-            copy.close()
+        return size
     finally:
         store.close()
+
+
+def _verify_copy(store: StoreFolder, old: StoreVersion, path: Path) -> StoreSize:
+    """Return the size of the copy at `path`. Remove it if it is damaged."""
+    try:
+        with closing(StoreVersion(path, readonly=True, is_shared=False, has_checksums=old.has_checksums)) as copy:
+            for _ in verify_copy(old, copy):
+                continue
+            return _size_of(copy)
+    except StorageError:
+        store.remove(path)
+        raise
 
 
 def _size_of(version: StoreVersion) -> StoreSize:

@@ -1,5 +1,7 @@
 """Check of a store before LMDB opens it: LMDB ends the process when it meets a damaged page.
 
+A page that is in use must not be listed as free: the next commit would overwrite it.
+
 Only the heads of pages are read: about a second per GiB. The member's start reads all keys afterwards anyway.
 """
 
@@ -9,10 +11,9 @@ import os
 from functools import lru_cache
 from pathlib import Path
 
-from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, children_of, kind_of, nodes_of
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, children_of, kind_of, nodes_of, read_free_pages
 from etcdkit.storage.backend.wholeness import NO_PAGE
-from etcdkit.storage.rescue_command import rescue_hint
 
 
 def check_pages(path: Path) -> None:
@@ -20,7 +21,7 @@ def check_pages(path: Path) -> None:
     status = os.stat(path)
     number = _find_damaged_page(path, status.st_mtime_ns, status.st_size)
     if number is not None:
-        raise StorageError(f"{path} is damaged: page {number} cannot be read. {rescue_hint(path.parent.parent)}")
+        raise StoreDamaged(path, f"page {number} cannot be read")
 
 
 # A start opens the store twice: to see whether there is one, and to use it.
@@ -36,9 +37,12 @@ def _find_damaged_page(path: Path, changed_ns: int, size: int) -> int | None:
         page = file.read_page(root)
         if kind_of(page) != LEAF:
             return root
+        free = read_free_pages(file, file.roots[0])
+        if free is None or root in free:
+            return file.roots[0].free_root
         databases = [node.value for node in nodes_of(file, page, set())[0] if node.is_database and node.value]
         for value in databases:
-            damaged = _walk(file, int.from_bytes(value[40:48], "little"))
+            damaged = _walk(file, int.from_bytes(value[40:48], "little"), free)
             if damaged is not None:
                 return damaged
         return None
@@ -46,13 +50,14 @@ def _find_damaged_page(path: Path, changed_ns: int, size: int) -> int | None:
         file.close()
 
 
-def _walk(file: PageFile, root: int) -> int | None:
-    """Return a damaged page of a tree, or None."""
+def _walk(file: PageFile, root: int, taken: set[int]) -> int | None:
+    """Return a damaged page of a tree, or None. It must not lead to a page in `taken`, which gets its branches."""
     waiting = [] if root == NO_PAGE else [root]
     while waiting:
         number = waiting.pop()
-        kind = file.read_kind(number)
+        kind = 0 if number in taken else file.read_kind(number)
         if kind == BRANCH:
+            taken.add(number)
             children = children_of(file.read_page(number))
             if children is None:
                 return number

@@ -156,6 +156,8 @@ def _read_large(file: PageFile, pointer: bytes, size: int, used: set[int]) -> by
         return None
     (number,) = struct.unpack("<Q", pointer)
     count = -(-(HEADER_BYTES + size) // file.page_bytes)
+    if number + count > file.count_pages():
+        return None
     used.update(range(number, number + count))
     # Only the first page has a head. If that is damaged, the value may still be whole: the caller checks it.
     value = file.read_raw(number, count)[HEADER_BYTES : HEADER_BYTES + size]

@@ -1,12 +1,13 @@
 """A read transaction of LMDB that takes buckets and real keys.
 
-It sees the latest commit at the time of its creation, and pins the pages of that commit until it is closed.
+It sees the latest commit at the time of its creation, and pins the pages of that commit until it is closed. It
+returns only verified results, and raises StoreDamaged otherwise (see verifier.py).
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Generator, Iterable, Iterator
 from typing import Any, Final
 
 import lmdb
@@ -14,8 +15,10 @@ import lmdb
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, items_between
 from etcdkit.storage.backend.chunks import take_chunk
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.long_keys import real_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
+from etcdkit.storage.backend.verifier import RangeVerifier, Verifier
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 
@@ -28,24 +31,30 @@ Item = tuple[bytes, bytes]
 class BackendReader:
     """Reads one store version at one commit."""
 
-    __slots__ = ("version", "txn", "get_stored", "dbs")
+    __slots__ = ("version", "txn", "get_stored", "dbs", "verifier")
 
     def __init__(self, version: StoreVersion) -> None:
         self.version = version
         self.dbs = version.dbs
         try:
             self.txn: Any = version.env.begin()
+            self.verifier = Verifier(version, self.txn) if version.has_checksums else None
+        except LMDB_DAMAGE as error:
+            raise version.damaged(str(error)) from error
         except lmdb.Error as error:
             raise StorageError(f"cannot read the store {version.path}: {error}") from error
         self.get_stored = self.txn.get
 
     def get(self, bucket: Bucket, key: bytes) -> bytes | None:
         """Return the committed value."""
-        if bucket in buckets.WITH_LONG_KEYS:
-            name = stored_key(key)
-            value = self.get_stored(name, None, self.dbs[bucket])
-            return value if value is None else real_item(name, value)[1]
-        return self.get_stored(key, None, self.dbs[bucket])
+        name = stored_key(key) if bucket in buckets.WITH_LONG_KEYS else key
+        try:
+            value: bytes | None = self.get_stored(name, None, self.dbs[bucket])
+            if self.verifier is not None:
+                self.verifier.verify(bucket, name, value)
+        except LMDB_DAMAGE as error:
+            raise self.version.damaged(str(error)) from error
+        return value if value is None or name == key else real_item(name, value)[1]
 
     def iterate_chunks(
         self, bucket: Bucket, start: bytes, end: bytes | None, size: int = CHUNK_ITEMS
@@ -57,28 +66,48 @@ class BackendReader:
             if items:
                 yield items
         else:
+            yield from self.iterate_stored(bucket, start, end, size)
+
+    def iterate_stored(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
+        """Like `iterate_chunks`, but with keys and values as LMDB holds them."""
+        try:
             yield from self._iterate_forward(bucket, start, end, size)
+        except LMDB_DAMAGE as error:
+            raise self.version.damaged(str(error)) from error
+
+    def verify_steps(self, which: Iterable[Bucket] = buckets.ALL) -> Generator[bool, None, None]:
+        """Read whole buckets, only to find damage. Yield True after each chunk."""
+        for bucket in which if self.verifier is not None else ():
+            for _ in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS):
+                yield True
+
+    def verify(self, which: Iterable[Bucket] = buckets.ALL) -> None:
+        """Run `verify_steps` to its end."""
+        for _ in self.verify_steps(which):
+            continue
 
     def close(self) -> None:
         """End the read transaction."""
         self.txn.abort()
 
     def _real_items(self, bucket: Bucket) -> list[Item]:
-        with self.txn.cursor(self.dbs[bucket]) as cursor:
-            return [real_item(key, value) for key, value in cursor]
+        return [real_item(*item) for chunk in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS) for item in chunk]
 
     def _iterate_forward(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
+        verifier = None if self.verifier is None else RangeVerifier(self.verifier, bucket, start)
         with self.txn.cursor(self.dbs[bucket]) as cursor:
-            if not (cursor.set_range(start) if start else cursor.first()):
-                return
-            items = cursor.iternext(True, True)
+            items = cursor.iternext(True, True) if cursor.set_range(start) else iter(())
             while chunk := take_chunk(items, size):
-                if end is not None and chunk[-1][0] >= end:
-                    del chunk[bisect_left(chunk, (end,)) :]
-                    if chunk:
-                        yield chunk
+                count = len(chunk) if end is None else bisect_left(chunk, (end,))
+                if verifier is not None:
+                    verifier.verify(chunk[: count + 1])  # the first record after the range proves where it ends
+                if count < len(chunk):
+                    if count:
+                        yield chunk[:count]
                     return
                 yield chunk
+        if verifier is not None:
+            verifier.verify_end()
 
 
 def collect_items(chunks: Iterator[list[Item]], limit: int) -> list[Item]:

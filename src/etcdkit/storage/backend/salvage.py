@@ -18,6 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.long_keys import real_item
 from etcdkit.storage.backend.page_file import (
     BRANCH,
@@ -49,6 +50,7 @@ class Gap:
     bucket: Bucket
     after: bytes | None
     before: bytes | None
+    names: tuple[bytes, ...] = ()  # the keys that its damaged records show
 
     def covers(self, bucket: Bucket, key: bytes) -> bool:
         """Return whether an item with this key may be missing here."""
@@ -56,11 +58,12 @@ class Gap:
         return bucket == self.bucket and is_after and (self.before is None or key < self.before)
 
     def __str__(self) -> str:
+        names = ", among them " + ", ".join(repr(name)[1:] for name in self.names) if self.names else ""
         if self.bucket != buckets.KEY:
-            return f"some of the bucket {buckets.NAMES[self.bucket].decode()}"
+            return f"some of the bucket {buckets.NAMES[self.bucket].decode()}{names}"
         first = decode_revision(self.after)[0] if self.after else 1
         last = str(decode_revision(self.before)[0]) if self.before else "the newest"
-        return f"keys written between revision {first} and {last}"
+        return f"keys written between revision {first} and {last}{names}"
 
 
 @dataclass(slots=True)
@@ -71,34 +74,51 @@ class Salvage:
     damaged_pages: int = 0
     # How many records of the bucket `key` are missing; None if the store does not say how many there were.
     missing_records: int | None = 0
+    unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
 
     @property
     def is_whole(self) -> bool:
         return not self.gaps and not self.damaged_pages
 
 
-def read_pages(file: PageFile, roots: Roots, take: Take | None = None) -> Salvage:
-    """Give all readable items to `take`, in no particular order; return what is missing."""
-    return _Walk(file, roots, take or _ignore).run()
+def read_pages(file: PageFile, roots: Roots, take: Take | None = None, reject: Take | None = None) -> Salvage:
+    """Give all readable items to `take`, in no particular order, and malformed ones to `reject`; return what is missing."""
+    return _Walk(file, roots, take or _ignore, reject or _ignore).run()
+
+
+def read_databases(file: PageFile, roots: Roots) -> dict[bytes, tuple[int, int]]:
+    """Return name -> (number of items, root) of the readable databases. There are few, so they are on one page."""
+    page = file.read_page(roots.main_root)
+    nodes = nodes_of(file, page, set())[0] if kind_of(page) == LEAF else []
+    return {
+        node.key: struct.unpack_from("<QQ", node.value, 32)
+        for node in nodes
+        if node.is_database and node.value is not None and len(node.value) == 48
+    }
 
 
 def _ignore(bucket: Bucket, key: bytes, value: bytes) -> None:
     """The default of `take`."""
 
 
-def _item_of(bucket: Bucket, key: bytes, value: bytes) -> tuple[bytes, bytes]:
-    return real_item(key, value) if bucket in buckets.WITH_LONG_KEYS else (key, value)
+def item_of(bucket: Bucket, key: bytes, value: bytes) -> tuple[bytes, bytes]:
+    """Return the real item; an empty one, which is never valid, if its long key is cut off."""
+    try:
+        return real_item(key, value) if bucket in buckets.WITH_LONG_KEYS else (key, value)
+    except StorageError:
+        return b"", b""
 
 
 class _Walk:
     """One pass over the pages of one meta."""
 
-    def __init__(self, file: PageFile, roots: Roots, take: Take) -> None:
+    def __init__(self, file: PageFile, roots: Roots, take: Take, reject: Take) -> None:
         self._file = file
         self._roots = roots
         self._take = take
+        self._reject = reject
         self._found = Salvage()
-        self._used: set[int] = {0, 1}
+        self._used: set[int] = {0, 1, roots.main_root}
         self._last_key: bytes | None = None  # of the bucket that is walked
         self._open_gap: Gap | None = None  # a gap whose end is not known yet
         self._is_branch_lost = False
@@ -108,7 +128,8 @@ class _Walk:
         self._loose: set[bytes] = set()  # given records that no tree leads to
 
     def run(self) -> Salvage:
-        databases = self._read_databases()
+        databases = read_databases(self._file, self._roots)
+        self._found.damaged_pages += not databases.keys() >= set(buckets.NAMES)
         entries: dict[Bucket, int] = {}
         for bucket in buckets.ALL:
             if buckets.NAMES[bucket] not in databases:
@@ -141,22 +162,6 @@ class _Walk:
         known = entries.get(buckets.KEY)
         self._found.missing_records = None if known is None else max(0, known - self._counts[buckets.KEY])
 
-    def _read_databases(self) -> dict[bytes, tuple[int, int]]:
-        """Return name -> (number of items, root) of the databases. There are few, so they are on one page."""
-        roots: dict[bytes, tuple[int, int]] = {}
-        number = self._roots.main_root
-        page = self._file.read_page(number) if number != NO_PAGE else b""
-        self._used.add(number)
-        if kind_of(page) != LEAF:
-            self._found.damaged_pages += 1
-            return roots
-        nodes, damaged = nodes_of(self._file, page, self._used)
-        self._found.damaged_pages += bool(damaged)
-        for node in nodes:
-            if node.is_database and node.value is not None and len(node.value) == 48:
-                roots[node.key] = struct.unpack_from("<QQ", node.value, 32)
-        return roots
-
     def _walk(self, bucket: Bucket, number: int) -> None:
         page = self._file.read_page(number) if number <= self._roots.last_page and number not in self._used else b""
         self._used.add(number)
@@ -188,7 +193,8 @@ class _Walk:
         is_missing = bool(damaged)
         for node in nodes:
             is_sorted = self._last_key is None or node.key > self._last_key
-            if node.value is None or not is_sorted or not is_valid(bucket, *_item_of(bucket, node.key, node.value)):
+            if node.value is None or not is_sorted or not is_valid(bucket, *item_of(bucket, node.key, node.value)):
+                self._reject(bucket, node.key, node.value or b"")
                 is_missing = True
                 continue
             if self._open_gap is not None:
@@ -204,7 +210,7 @@ class _Walk:
             self._miss(bucket)
 
     def _give(self, bucket: Bucket, key: bytes, value: bytes) -> None:
-        key, value = _item_of(bucket, key, value)
+        key, value = item_of(bucket, key, value)
         if bucket == buckets.META and key in _COMPACTED_KEYS:
             self._compacted = max(self._compacted, value)
         self._counts[bucket] += 1
@@ -240,7 +246,7 @@ class _Walk:
             for node in nodes_of(self._file, page, self._used)[0]:
                 if node.value is None or node.is_database:
                     continue
-                key, value = real_item(node.key, node.value)
+                key, value = item_of(buckets.AUTH_USERS, node.key, node.value)  # any bucket with long keys
                 bucket = find_bucket(key, value)
                 if bucket is not None:
                     self._loose.add(key)

@@ -4,9 +4,8 @@
     <store>/lock              flocked while a process has the store open
     <store>/<number>/         data.mdb, lock.mdb; while it is being built also a file `building`
 
-An operation that replaces the whole content (defragmentation, a received snapshot, import of a bbolt file, a new
-schema) builds a new version beside the current one and then moves the pointer. These rules make a crash harmless at any
-moment:
+An operation that replaces the whole content (defragmentation, a received snapshot, import of a bbolt file) builds a new
+version beside the current one and then moves the pointer. These rules make a crash harmless at any moment:
 
   * A version has the file `building` until the pointer names it. Its data is synced before the pointer moves.
   * Open removes versions that the pointer does not name. Without a pointer only unfinished versions may exist: if there
@@ -19,8 +18,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import shutil
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,6 +28,8 @@ from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.checksums import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
 from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
 from etcdkit.storage.backend.map_size import (
     MAP_BYTES,
@@ -45,7 +45,9 @@ from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal.files import preallocate
 
-SCHEMA_VERSION: Final = 1
+SCHEMA_VERSION: Final = 2
+# That of releases up to 0.3.0; see migration.py.
+SCHEMA_WITHOUT_CHECKSUMS: Final = 1
 # LMDB's default. Every process and every read transaction takes one slot.
 READERS_MAX: Final = 126
 # The size of LMDB's lock file: a header, and 64 bytes for each reader.
@@ -53,30 +55,32 @@ LOCK_FILE_BYTES: Final = 128 + 64 * READERS_MAX
 
 _POINTER: Final = "current"
 _BUILDING: Final = "building"
-# What LMDB raises for wrong content. Its other errors are about memory, permissions, locks and the disk.
-_DAMAGE: Final = (
-    lmdb.InvalidError,
-    lmdb.VersionMismatchError,
-    lmdb.CorruptedError,
-    lmdb.PageNotFoundError,
-    lmdb.NotFoundError,
-    lmdb.IncompatibleError,
-)
 
 
 class StoreVersion:
-    """An open LMDB environment with one named database per bucket."""
+    """An open LMDB environment with one named database per bucket, and one for the checksums."""
 
     def __init__(
-        self, path: Path, *, map_size: int = MAP_BYTES, readonly: bool = False, is_shared: bool = True
+        self,
+        path: Path,
+        *,
+        map_size: int = MAP_BYTES,
+        readonly: bool = False,
+        is_shared: bool = True,
+        has_checksums: bool = True,
     ) -> None:
         """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open.
 
-        `map_size` is a wish, see map_size.py. A reader maps only the file.
+        `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` comes from the pointer,
+        never from the file: damage must not turn the verification off.
         """
         self.path = path
         self.pins = 0  # Read transactions besides the backend's own; a replaced version is closed when there are none.
         self.number = int(path.name)
+        self.damage: StoreDamaged | None = None  # The first that any reader found. Backend.poll raises it again.
+        # The totals that a new transaction may see: those of the last commit, and of the one in flight.
+        self.expected_totals: list[bytes] = []
+        self.checksums_db: Any = None
         data = path / "data.mdb"
         file_format = read_format(data)
         if file_format not in ENGINES:
@@ -90,19 +94,45 @@ class StoreVersion:
                 os.fspath(path),
                 lib_version=ENGINES[file_format],
                 map_size=self._map_bytes,
-                max_dbs=buckets.COUNT,
+                max_dbs=buckets.COUNT + 1,
                 max_readers=READERS_MAX,
                 mode=0o600,
                 readonly=readonly,
                 lock=is_shared,
             )
-            self.dbs = tuple([self.env.open_db(name, create=not readonly) for name in buckets.NAMES])
-        except _DAMAGE as error:
-            raise StorageError(f"cannot open the store {path}: {error}. {rescue_hint(path.parent)}") from error
+            try:
+                self._open_databases(is_new=not file_bytes, has_checksums=has_checksums)
+            except BaseException:
+                self.env.close()
+                raise
+        except LMDB_DAMAGE as error:
+            raise self.damaged(f"cannot open the store: {error}") from error
         except lmdb.MemoryError as error:
             raise StorageError(f"cannot open the store {path}: {error}: {NO_ADDRESSES_HINT}") from error
         except (lmdb.Error, OSError) as error:
             raise StorageError(f"cannot open the store {path}: {error}") from error
+
+    def _open_databases(self, *, is_new: bool, has_checksums: bool) -> None:
+        self.dbs = tuple([self.env.open_db(name, create=is_new) for name in buckets.NAMES])
+        if has_checksums:
+            self.checksums_db = self.env.open_db(DATABASE, create=is_new)
+            if is_new:
+                with self.env.begin(write=True) as txn:
+                    txn.cursor(self.checksums_db).putmulti(items_of_empty_store())
+
+    @property
+    def has_checksums(self) -> bool:
+        return self.checksums_db is not None
+
+    def damaged(self, what: str) -> StoreDamaged:
+        """Return the error to raise. It is kept, so that the member stops even if a caller swallows it."""
+        if self.damage is None:
+            self.damage = StoreDamaged(self.path / "data.mdb", what)
+        return self.damage
+
+    def confirm_commit(self) -> None:
+        """The commit in flight is on disk: from now on, the state before it is outdated."""
+        del self.expected_totals[:-1]
 
     def file_bytes(self) -> int:
         """Return the size of the file after the latest commit of any process, also if the file was removed."""
@@ -111,8 +141,11 @@ class StoreVersion:
     def used_bytes(self, txn: Any) -> int:
         """Return the size of the pages that hold data in `txn`: all databases, and the two meta pages."""
         stats = [self.env.stat(), *[txn.stat(db) for db in self.dbs]]
-        pages = [stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"] for stat in stats]
-        return int((2 + sum(pages)) * stats[0]["psize"])
+        return int(2 * stats[0]["psize"]) + sum(map(_database_bytes, stats)) + self.checksum_bytes(txn)
+
+    def checksum_bytes(self, txn: Any) -> int:
+        """Return the size of the pages that hold checksums in `txn`."""
+        return _database_bytes(txn.stat(self.checksums_db)) if self.has_checksums else 0
 
     def find_larger_map(self, file_bytes: int) -> int | None:
         """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
@@ -164,6 +197,10 @@ class StoreFolder:
     def find_current(self) -> Path | None:
         """Return the current version, or None in a new store; remove what crashes left behind."""
         number = self._read_pointer()
+        # Before anything is removed: if the pointer is damaged, another version has the data.
+        if number is not None and not (self._path(number) / "data.mdb").exists():
+            hint = rescue_hint(self.directory)
+            raise StorageError(f"the store {self.directory} points to version {number}, which is missing. {hint}")
         for path in self._versions():
             if int(path.name) == number:
                 continue
@@ -178,9 +215,6 @@ class StoreFolder:
         if number is None:
             return None
         current = self._path(number)
-        if not (current / "data.mdb").exists():
-            hint = rescue_hint(self.directory)
-            raise StorageError(f"the store {self.directory} points to version {number}, which is missing. {hint}")
         if read_format(current / "data.mdb") == OWN_FORMAT:
             check_whole(current / "data.mdb")
             check_pages(current / "data.mdb")
@@ -194,23 +228,23 @@ class StoreFolder:
         if path is None:
             return self._make_current(None, map_size)
         if read_format(path / "data.mdb") == OWN_FORMAT:
-            return StoreVersion(path, map_size=map_size)
-        with closing(StoreVersion(path, readonly=True)) as old:
+            return StoreVersion(path, map_size=map_size, has_checksums=expects_checksums(self.directory))
+        with closing(StoreVersion(path, readonly=True, has_checksums=False)) as old:
             version = self._make_current(old, max(map_size, 2 * (path / "data.mdb").stat().st_size))
         self.remove(path)
         return version
 
     def _make_current(self, old: StoreVersion | None, map_size: int) -> StoreVersion:
-        """Make a new current version with the items of `old`."""
+        """Make a new current version with the items of `old`, which is of an earlier release and has no checksums."""
         if old is not None:
             self._check_room_for_copy(old)
-        version = StoreVersion(self.begin_version(), map_size=map_size)
+        version = StoreVersion(self.begin_version(), map_size=map_size, has_checksums=old is None)
         try:
             if old is not None:
                 with old.env.begin() as source, version.env.begin(write=True) as target:
                     for old_db, new_db in zip(old.dbs, version.dbs, strict=True):
                         target.cursor(new_db).putmulti(source.cursor(old_db).iternext(), append=True)
-            self.finish_version(version.path, origin="new" if old is None else "conversion")
+            self.finish_version(version.path, origin="new" if old is None else "conversion", has_checksums=old is None)
         except BaseException:
             version.close()
             raise
@@ -227,13 +261,18 @@ class StoreFolder:
         return path
 
     def copy_version(self, old: StoreVersion) -> Path:
-        """Make a compact copy of `old`, as an unfinished version. Raise OSError or lmdb.Error; then nothing is left."""
+        """Make a compact copy of `old`, as an unfinished version. The caller verifies it.
+
+        Raise OSError, lmdb.Error or StoreDamaged; then nothing is left.
+        """
         self._check_room_for_copy(old)
         path = self.begin_version()
         try:
             old.env.copy(str(path), compact=True)
-        except BaseException:
+        except BaseException as error:
             self.remove(path)
+            if isinstance(error, LMDB_DAMAGE):
+                raise old.damaged(str(error)) from error
             raise
         return path
 
@@ -242,17 +281,25 @@ class StoreFolder:
             size = old.used_bytes(txn)
         check_room(self.directory, size, reserve_bytes=reserve_for(size))
 
-    def finish_version(self, path: Path, *, origin: str) -> None:
+    def finish_version(self, path: Path, *, origin: str, has_checksums: bool = True) -> None:
         """Make a completely built version the current one. This syncs its files."""
         sync_file(path / "data.mdb")
         sync_directory(path)
-        pointer = {"schema": SCHEMA_VERSION, "generation": int(path.name), "origin": origin}
-        write_atomically(self.directory / _POINTER, json.dumps(pointer).encode() + b"\n")
+        self.write_pointer(path, origin=origin, has_checksums=has_checksums)
         (path / _BUILDING).unlink()
 
+    def write_pointer(self, path: Path, *, origin: str, has_checksums: bool = True) -> None:
+        """Name the current version and its schema. Its files must be synced."""
+        schema = SCHEMA_VERSION if has_checksums else SCHEMA_WITHOUT_CHECKSUMS
+        pointer = {"schema": schema, "generation": int(path.name), "origin": origin}
+        write_atomically(self.directory / _POINTER, json.dumps(pointer).encode() + b"\n")
+
     def remove(self, path: Path) -> None:
-        """Remove a version that is not the current one."""
-        shutil.rmtree(path, ignore_errors=True)
+        """Remove a version that is not the current one. Files that we did not make stay."""
+        with suppress(OSError):
+            for name in ("data.mdb", "lock.mdb", _BUILDING):
+                (path / name).unlink(missing_ok=True)
+            path.rmdir()
 
     def _path(self, number: int) -> Path:
         return self.directory / f"{number:08d}"
@@ -284,14 +331,28 @@ class StoreFolder:
         if fields is None:
             return None
         schema, number = fields.get("schema"), fields.get("generation")
-        if schema != SCHEMA_VERSION:
+        if not isinstance(schema, int) or schema < 1:
+            raise self._unreadable_pointer(f"it names no schema: {schema!r}")
+        if schema > SCHEMA_VERSION:
             raise StorageError(
                 f"the store {self.directory} has schema version {schema}, this program knows {SCHEMA_VERSION}: "
                 "it was written by another version of etcdkit"
             )
         if not isinstance(number, int) or number < 1:
-            raise StorageError(f"the pointer of the store {self.directory} names no version: {number!r}")
+            raise self._unreadable_pointer(f"it names no version: {number!r}")
         return number
+
+
+def expects_checksums(store: Path) -> bool:
+    """Return whether the current version of a store must have checksums: unless its pointer clearly says no."""
+    try:
+        return bool(json.loads((store / _POINTER).read_bytes())["schema"] != SCHEMA_WITHOUT_CHECKSUMS)
+    except (OSError, ValueError, KeyError, TypeError):
+        return True
+
+
+def _database_bytes(stat: dict[str, int]) -> int:
+    return (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * stat["psize"]
 
 
 def _allocate_lock_file(path: Path) -> None:

@@ -1,6 +1,8 @@
 """Streams a store as a bbolt file, from a separate process, so that the member's event loop is not blocked.
 
-    python -m etcdkit.storage.bolt.export GENERATION CONSISTENT_INDEX DESCRIPTOR
+    python -m etcdkit.storage.bolt.export GENERATION CONSISTENT_INDEX DESCRIPTOR TOTALS
+
+TOTALS are those of the member's last commit, in hex; empty for a store without checksums.
 
 It opens LMDB read-only and prints to standard output, one line each:
 
@@ -33,6 +35,8 @@ from typing import IO, Any, Final
 from etcdkit.base import system
 from etcdkit.base.disk_space import RESERVE_BYTES, check_room
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.export_job import EXIT_DAMAGED
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter
@@ -119,9 +123,10 @@ def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     return writer.finish()
 
 
-def run(version_path: Path, expected_index: int, descriptor: int) -> None:
+def run(version_path: Path, expected_index: int, descriptor: int, totals: bytes) -> None:
     """Export the store as the module's docstring says. Raise StorageError or OSError."""
-    version = StoreVersion(version_path, readonly=True)
+    version = StoreVersion(version_path, readonly=True, has_checksums=bool(totals))
+    version.expected_totals.append(totals)
     reader = BackendReader(version)
     index = meta.decode_u64(reader.get(buckets.META, meta.CONSISTENT_INDEX))
     if index != expected_index:
@@ -143,9 +148,12 @@ def main(arguments: list[str]) -> int:
     """Run the child process; return its exit status."""
     os.nice(NICENESS)
     gc.disable()  # millions of pairs, and no cycles
-    version, index, descriptor = arguments
+    version, index, descriptor, totals = arguments
     try:
-        run(Path(version), int(index), int(descriptor))
+        run(Path(version), int(index), int(descriptor), bytes.fromhex(totals))
+    except StoreDamaged as error:
+        print(error.what, file=sys.stderr)
+        return EXIT_DAMAGED
     except (StorageError, OSError) as error:
         print(error, file=sys.stderr)
         return 1

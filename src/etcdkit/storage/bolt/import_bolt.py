@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -21,9 +22,11 @@ from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
+from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.full_disk import explain_failure
-from etcdkit.storage.backend.long_keys import stored_item
+from etcdkit.storage.backend.reader import CHUNK_ITEMS
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
@@ -137,44 +140,36 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
     items_done = bytes_waiting = 0
     txn = version.env.begin(write=True)
     try:
+        writer = BackendWriter(version, txn)
         for bucket in buckets.ALL:
-            for items in reader.iterate(buckets.NAMES[bucket]):
+            records = chain.from_iterable(reader.iterate(buckets.NAMES[bucket]))
+            while items := take_chunk(records, CHUNK_ITEMS):
                 _check_items(bucket, items)
-                _put(txn, version.dbs[bucket], bucket, items)
+                writer.write(bucket, items)
                 items_done += len(items)
                 bytes_waiting += sum([len(value) for _, value in items])
                 if bytes_waiting >= COMMIT_BYTES:
                     bytes_waiting = 0
                     _check_room_for_commit(version, txn)
-                    txn.commit()
+                    writer.commit()
                     # With few addresses, the map is smaller than was asked for.
                     if size := version.find_larger_map((version.path / "data.mdb").stat().st_size):
                         version.resize_map(size)
                     txn = version.env.begin(write=True)
+                    writer = BackendWriter(version, txn)
                     if on_progress is not None:
                         on_progress(items_done)
         _check_room_for_commit(version, txn)
     except BaseException:
         txn.abort()
         raise
-    txn.commit()
+    writer.commit()
 
 
 def _check_room_for_commit(version: StoreVersion, txn: Any) -> None:
     """Raise OSError. The size of the bbolt file does not tell how large the store will be."""
     size = version.used_bytes(txn)
     check_room(version.path.parent, max(0, size - version.file_bytes()), reserve_bytes=reserve_for(size))
-
-
-def _put(txn: Any, db: Any, bucket: Bucket, items: list[tuple[bytes, bytes]]) -> None:
-    is_append = True
-    if bucket in buckets.WITH_LONG_KEYS:
-        items = [stored_item(key, value) for key, value in items]
-        is_append = False
-    with txn.cursor(db) as cursor:
-        _, added = cursor.putmulti(items, append=is_append)
-    if added != len(items):
-        raise StorageError(f"LMDB took {added} of {len(items)} items")
 
 
 def _check_items(bucket: Bucket, items: list[tuple[bytes, bytes]]) -> None:

@@ -75,7 +75,7 @@ def _is_lease(key: bytes, value: bytes) -> bool:
 
 def _has_name(kind: type[User | Role], key: bytes, value: bytes) -> bool:
     try:
-        return kind.FromString(value).name == key
+        return bool(key) and kind.FromString(value).name == key
     except DecodeError:
         return False
 

@@ -1,0 +1,32 @@
+"""The error for a store whose files do not hold what was written."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import lmdb
+
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.rescue_command import rescue_hint
+
+# What LMDB raises for wrong content. Its other errors are about memory, permissions, locks and the disk.
+LMDB_DAMAGE: Final = (
+    lmdb.InvalidError,
+    lmdb.VersionMismatchError,
+    lmdb.CorruptedError,
+    lmdb.PageNotFoundError,
+    lmdb.NotFoundError,
+    lmdb.IncompatibleError,
+    lmdb.CursorFullError,
+    lmdb.PageFullError,
+    lmdb.BadTxnError,
+)
+
+
+class StoreDamaged(StorageError):
+    """Names the file `<store>/<version>/data.mdb`, what is damaged in it, and the recovery steps."""
+
+    def __init__(self, file: Path, what: str) -> None:
+        super().__init__(f"{file} is damaged: {what}. {rescue_hint(file.parent.parent)}")
+        self.what = what

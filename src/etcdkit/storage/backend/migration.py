@@ -1,0 +1,134 @@
+"""Adds checksums to the store of an earlier release: schema 1 becomes schema 2.
+
+    begin with the checksums of an empty store -> add those of the next records, and commit -> ... -> move the pointer
+
+Rules
+  * No record is changed or moved. Until the pointer names schema 2, this is a valid store of schema 1, also for an
+    earlier release.
+  * An interrupted migration resumes after its last commit. If anything else has written to the store since, it begins
+    again.
+  * Without room on the disk the store keeps schema 1, and the member runs without checksums until its next start.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from contextlib import suppress
+from itertools import pairwise
+from typing import Any, Final
+
+import lmdb
+
+from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.log import log_info, log_warn
+from etcdkit.storage.backend.checksum_writer import ChecksumWriter
+from etcdkit.storage.backend.checksums import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.chunks import take_chunk
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
+from etcdkit.storage.backend.reader import CHUNK_ITEMS
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.buckets import Bucket
+
+# Chunks between two commits: at most about 100 MiB of records, which a kill makes us read again.
+STEP_CHUNKS: Final = 100
+PROGRESS_SECONDS: Final = 2.0
+# The room for one record's checksum, with its share of a block and of a page.
+RECORD_BYTES: Final = 8
+# Names the store version and the LMDB transaction of the last step.
+_STEP_KEY: Final = b"/migration"
+
+
+def add_checksums(store: StoreFolder, version: StoreVersion, log: logging.Logger) -> None:
+    """Migrate the current version, if the disk has room. Raise StorageError or OSError."""
+    try:
+        _migrate(version, log)
+    except LMDB_DAMAGE as error:
+        raise version.damaged(str(error)) from error
+    except (lmdb.Error, OSError) as error:  # LMDB reports a full disk in several ways
+        _give_up(version)
+        log_warn(
+            log,
+            "cannot add checksums to the store; damage is not detected until a restart with more free disk space",
+            path=str(version.path),
+            error=str(error),
+        )
+        return
+    store.write_pointer(version.path, origin="migration")
+    log_info(log, "added checksums to the store", path=str(version.path))
+
+
+def _migrate(version: StoreVersion, log: logging.Logger) -> None:
+    version.checksums_db = version.env.open_db(DATABASE)
+    with version.env.begin(write=True) as txn:
+        if txn.get(_STEP_KEY, db=version.checksums_db) != _name_step(version, txn.id() - 1):
+            txn.drop(version.checksums_db, delete=False)
+            txn.cursor(version.checksums_db).putmulti(items_of_empty_store())
+        txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+        count = sum(txn.stat(db)["entries"] for db in version.dbs)
+        done = sum(total.count for total in ChecksumWriter(version, txn).verifier.totals)
+        needed = (count - done) * RECORD_BYTES
+        check_room(version.path, needed, reserve_bytes=reserve_for(needed))
+    log_at = 0.0
+    for bucket in buckets.ALL:
+        while True:
+            if time.monotonic() >= log_at:
+                log_info(log, "adding checksums to the store", records_done=done, records=count)
+                log_at = time.monotonic() + PROGRESS_SECONDS
+            added = _step(version, bucket)
+            if not added:
+                break
+            done += added
+    # LMDB keeps two commits, and uses the older if the newer is lost. Both must have all checksums.
+    with version.env.begin(write=True) as txn:
+        txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+
+
+def _step(version: StoreVersion, bucket: Bucket) -> int:
+    """Commit the checksums of the next records of a bucket, and return their number."""
+    if size := version.find_larger_map(version.file_bytes()):
+        version.resize_map(size)
+    with version.env.begin(write=True) as txn:
+        writer = ChecksumWriter(version, txn)
+        with txn.cursor(version.dbs[bucket]) as cursor:
+            added = _add_records(writer, bucket, cursor)
+        found, expected = writer.verifier.totals[bucket].count, txn.stat(version.dbs[bucket])["entries"]
+        if added:
+            writer.finish()
+            txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+        elif found != expected:
+            raise writer.verifier.damaged(bucket, f"{found} of {expected} records can be read")
+    version.confirm_commit()
+    return added
+
+
+def _add_records(writer: ChecksumWriter, bucket: Bucket, cursor: Any) -> int:
+    verifier = writer.verifier
+    last = max(verifier.read_keys(verifier.read_block(bucket, None)), default=b"")
+    if not (cursor.set_key(last) and cursor.next() if last else cursor.first()):
+        return 0
+    items, added = cursor.iternext(), 0
+    for _ in range(STEP_CHUNKS):
+        chunk = take_chunk(items, CHUNK_ITEMS)
+        if not chunk:
+            break
+        if any(before >= after for before, after in pairwise([last, *[key for key, _ in chunk]])):
+            raise verifier.damaged(bucket, "the records are not in order")
+        writer.update(bucket, chunk)
+        last = chunk[-1][0]
+        added += len(chunk)
+    return added
+
+
+def _name_step(version: StoreVersion, transaction: int) -> bytes:
+    return b"%d %d" % (version.number, transaction)
+
+
+def _give_up(version: StoreVersion) -> None:
+    """Free the pages of the unfinished checksums: the member needs them for its own commits."""
+    db, version.checksums_db = version.checksums_db, None
+    version.expected_totals.clear()
+    if db is not None:
+        with suppress(lmdb.Error), version.env.begin(write=True) as txn:
+            txn.drop(db, delete=False)

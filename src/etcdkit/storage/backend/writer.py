@@ -1,0 +1,54 @@
+"""A write transaction of LMDB that takes buckets and real keys, and keeps the checksums up to date."""
+
+from __future__ import annotations
+
+from operator import itemgetter
+from typing import Any
+
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.checksum_writer import ChecksumWriter
+from etcdkit.storage.backend.long_keys import stored_item, stored_key
+from etcdkit.storage.backend.store_version import StoreVersion
+from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.buckets import Bucket
+
+
+class BackendWriter:
+    """Fills `txn`. Its methods raise StorageError or lmdb.Error."""
+
+    def __init__(self, version: StoreVersion, txn: Any) -> None:
+        self._version = version
+        self._txn = txn
+        self._checksums = ChecksumWriter(version, txn) if version.has_checksums else None
+
+    def write(self, bucket: Bucket, changes: list[Any]) -> None:
+        """Write (key, value) pairs with distinct keys. The value None is a deletion."""
+        if bucket in buckets.WITH_LONG_KEYS:
+            changes = [(stored_key(key), None) if value is None else stored_item(key, value) for key, value in changes]
+        changes = sorted(changes, key=itemgetter(0))
+        if self._checksums is not None:
+            self._checksums.update(bucket, changes)
+        db = self._version.dbs[bucket]
+        items: list[Any] = []
+        for change in changes:
+            if change[1] is None:
+                self._txn.delete(change[0], b"", db)
+            else:
+                items.append(change)
+        with self._txn.cursor(db) as cursor:
+            # Appending skips the search and fills pages completely instead of half.
+            is_append = bool(items) and (not cursor.last() or cursor.key() < items[0][0])
+            _, added = cursor.putmulti(items, append=is_append)
+        if added != len(items):
+            raise StorageError(f"backend: LMDB took {added} of {len(items)} items")
+
+    def finish(self) -> None:
+        """Prepare the commit. After it, call `StoreVersion.confirm_commit`."""
+        if self._checksums is not None:
+            self._checksums.finish()
+
+    def commit(self) -> None:
+        """Finish and commit, blocking."""
+        self.finish()
+        self._txn.commit()
+        self._version.confirm_commit()
