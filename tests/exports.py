@@ -21,12 +21,12 @@ def save_stream(job, path):
 
 
 def export_to_file(backend, path, on_decided=None):
-    job = backend.start_export(on_decided)
-    while not job.poll():
-        backend.poll(time.monotonic())
-        time.sleep(0.001)
-    assert job.index == backend.consistent_index
-    return save_stream(job, path)
+    with closing(backend.start_export(on_decided)) as job:
+        while not job.poll():
+            backend.poll(time.monotonic())
+            time.sleep(0.001)
+        assert job.index == backend.consistent_index
+        return save_stream(job, path)
 
 
 class BytesDatabase:
@@ -34,7 +34,7 @@ class BytesDatabase:
 
     def __init__(self, content, size=None):
         self.size = len(content) if size is None else size
-        self._file = io.BytesIO(content)
+        self._file = io.BytesIO(content + hashlib.sha256(content).digest())
 
     async def read(self, size):
         piece = self._file.read(size)

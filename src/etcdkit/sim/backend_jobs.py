@@ -94,6 +94,8 @@ class VirtualInstall:
 class JobBackend(VirtualBackend):
     """The store of a running member, with its background jobs. Implements `bucket_store.ServerBackend`."""
 
+    has_checksums = False
+
     def __init__(self, disk: Disk, **timing: Any) -> None:
         """`timing`: see `VirtualBackend`."""
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
@@ -106,6 +108,9 @@ class JobBackend(VirtualBackend):
 
     def start_defragment(self) -> NoReturn:
         raise JobError("defragmentation: a simulated store has no pages")
+
+    def start_scrub(self) -> NoReturn:
+        raise JobError("scrub: a simulated store has no pages")
 
     def start_hash(self) -> NoReturn:
         raise JobError("hash: a simulated store is compared by the simulator itself")

@@ -3,10 +3,33 @@
 from __future__ import annotations
 
 import json
+import re
+from contextlib import closing
 from pathlib import Path
 
 from etcdkit.pb.raft_values import Snapshot
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.snap.snapshotter import decode_snapshot_file
+
+
+def open_without_checksums(member):
+    """Make an empty store as releases up to 0.3.0 did, and open it."""
+    with closing(StoreFolder(member / "store")) as store:
+        path = store.begin_version()
+        StoreVersion(path, has_checksums=False).close()
+        store.finish_version(path, origin="new", has_checksums=False)
+    return Backend.open(member)
+
+
+def change_in_place(path, old, new):
+    """Overwrite each `old` in a file, and nothing else: a process may have it mapped."""
+    with path.open("r+b") as file:
+        places = [found.start() for found in re.finditer(re.escape(old), file.read())]
+        assert places and len(old) == len(new)
+        for place in places:
+            file.seek(place)
+            file.write(new)
 
 
 def newest_snapshot(directory: Path | str) -> Snapshot:

@@ -116,9 +116,11 @@ async def _serve_until_signal(prepared: Prepared, received: list[signal.Signals]
 async def _serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], None], until: asyncio.Event) -> None:
     """Run the member, or the v2 proxy: if requested, or as --discovery-fallback if the cluster is full."""
     if not config.is_proxy:
+        from etcdkit.cli.etcd.crash_report import report_crashes
         from etcdkit.cli.etcd.watchdog import watch_loop
         from etcdkit.embed.etcd import serve
 
+        report_crashes(config.member_path / "store")
         try:
             await serve(config, log, on_ready=on_ready, until=until, watch=watch_loop)
             return

@@ -2,7 +2,7 @@
 
     SIGTERM, SIGINT               stop the member (`main`)
     SIGQUIT                       prints the stacks of all threads, and exits with 2
-    SIGABRT, SIGSEGV and such     print the stacks, and end the process
+    SIGABRT, SIGSEGV and such     print the stacks, and end the process (in a member: `crash_report`)
     SIGHUP                        ends the process, as it ends Go's etcd
     SIGUSR1, SIGUSR2, the rest    nothing
 

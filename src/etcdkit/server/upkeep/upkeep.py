@@ -20,6 +20,7 @@ from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.corruption_check import CorruptionChecks
 from etcdkit.server.upkeep.corruption_monitor import CorruptionMonitor
 from etcdkit.server.upkeep.maintenance import Maintenance
+from etcdkit.server.upkeep.scrub import Scrub
 from etcdkit.server.upkeep.space_guard import SpaceGuard
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.hash_kv import KvHash
@@ -89,6 +90,7 @@ class Upkeep:
             tasks=tasks,
             log=log,
         )
+        self.scrub = Scrub(environment, backend, tasks)
         self._look_for_corruption(environment, state, raft, member_id)
 
     def _look_for_corruption(
@@ -134,8 +136,9 @@ class Upkeep:
             self.compactions.start()
 
     def tick(self, now: float) -> None:
-        """Compact and make room automatically, if it is time. Call it a few times a second."""
+        """Compact, make room and scrub automatically, if it is time. Call it a few times a second."""
         self._space.tick(now)
+        self.scrub.tick(now)
         if self._auto_compaction is not None:
             self._auto_compaction.tick(now, self._store.current_revision)
 

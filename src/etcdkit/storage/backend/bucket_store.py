@@ -7,7 +7,7 @@ mypyc would accept only one of the two if its parameter had a class as its type.
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -131,3 +131,8 @@ class ServerBackend(BucketStore, Protocol):
     def start_defragment(self) -> DefragmentJob: ...
 
     def start_hash(self) -> HashJob: ...
+
+    @property
+    def has_checksums(self) -> bool: ...
+
+    def start_scrub(self) -> Generator[int, None, None]: ...

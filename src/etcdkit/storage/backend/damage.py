@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from pathlib import Path
 from typing import Final
 
@@ -10,6 +11,8 @@ import lmdb
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.rescue_command import rescue_hint
 
+# How LMDB ends a process on a damaged page.
+CRASH_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 # What LMDB raises for wrong content. Its other errors are about memory, permissions, locks and the disk.
 LMDB_DAMAGE: Final = (
     lmdb.InvalidError,

@@ -15,6 +15,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final, Protocol
 
+from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs import Host, JobError
@@ -97,22 +98,25 @@ class DefragmentJob:
             if new is not None:
                 new.close()
         elif self._stage == _VERIFYING:
-            assert self._new is not None and self._verifying is not None
+            assert self._verifying is not None
             self._verifying.close()
-            self._new.close()
+            if self._new is not None:
+                self._new.close()
         self._end("defragmentation: cancelled")
 
     def _verify_slice(self) -> None:
         new = self._new
-        assert new is not None and self._verifying is not None
+        assert self._verifying is not None
         try:
             if next(self._verifying, False):
                 return
         except StorageError as error:  # if the original is damaged, the backend's next poll raises that
-            new.close()
-            self._store.remove(new.path)
+            if new is not None:
+                new.close()
+                self._store.remove(new.path)
             self._end(f"defragmentation: {error}")
             return
+        assert new is not None
         self._worker.submit(
             lambda: self._store.finish_version(new.path, origin="defragmentation", has_checksums=new.has_checksums)
         )
@@ -121,12 +125,13 @@ class DefragmentJob:
     def _on_worker_done(self) -> None:
         if self._stage == _COPYING:
             try:
-                self._new = self._worker.take_result()
+                self._new = new = self._worker.take_result()
+                self._verifying = verify_copy(self._host.version, new)
             except StorageError as error:
-                self._end(f"defragmentation: {error}")
-                return
-            assert self._new is not None
-            self._verifying = verify_copy(self._host.version, self._new)
+                if is_no_space(error):
+                    self._end(f"defragmentation: {error}")
+                    return
+                self._verifying = _find_cause(self._host.version, error)
             self._stage = _VERIFYING
             return
         assert self._new is not None
@@ -157,9 +162,16 @@ def verify_copy(old: StoreVersion, new: StoreVersion) -> Generator[bool, None, N
         with closing(BackendReader(new)) as reader:
             yield from reader.verify_steps()
     except StoreDamaged as error:
-        with closing(BackendReader(old)) as reader:
-            yield from reader.verify_steps()
-        raise StorageError(f"the copy {new.path} differs from the store, which is intact: {error.what}") from error
+        yield from _find_cause(old, error)
+
+
+def _find_cause(old: StoreVersion, failure: StorageError) -> Generator[bool, None, None]:
+    """A copy has failed. Verify the original, and raise its damage, or else that failure."""
+    with closing(BackendReader(old)) as reader:
+        yield from reader.verify_steps()
+    if isinstance(failure, StoreDamaged):
+        raise StorageError(f"the records of {old.path} are intact, but their copy is not: {failure.what}") from failure
+    raise failure
 
 
 def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[], StoreVersion]:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError
+from etcdkit.storage.backend.damage import CRASH_SIGNALS
 from etcdkit.storage.backend.jobs import Host, JobError
 
 # Starting Python takes 0.1 s, or perhaps 10 s on a machine that swaps. Commits are held back during this time.
@@ -29,8 +30,6 @@ OPEN_SECONDS_MAX: Final = 30.0
 STREAM_BUFFER_BYTES: Final = 1 << 20
 # The child's exit status if the store is damaged. Its last line then says what is.
 EXIT_DAMAGED: Final = 3
-# How LMDB ends a process on a damaged page.
-CRASH_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT)
 
 _WAITING: Final = 0
 _COMMITTING: Final = 1

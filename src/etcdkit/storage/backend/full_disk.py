@@ -1,4 +1,4 @@
-"""Explains failures caused by a full disk, a full map or a damaged page.
+"""Explains failures caused by a full disk or a full map.
 
 LMDB reports a short write as `Input/output error`, which sounds like a broken disk.
 """
@@ -6,21 +6,14 @@ LMDB reports a short write as `Input/output error`, which sounds like a broken d
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Final
 
 from etcdkit.base.disk_space import NO_SPACE_TEXT, is_full
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.map_size import NO_ADDRESSES_HINT
-from etcdkit.storage.rescue_command import rescue_hint
-
-# LMDB's names for damaged pages.
-DAMAGED: Final = ("MDB_CORRUPTED", "MDB_PAGE_NOTFOUND")
 
 
 def explain_failure(failure: StorageError, path: Path) -> StorageError:
-    """Return `failure`; if the disk below `path` is full or a page is damaged, the text also tells what to do."""
-    if any(name in str(failure) for name in DAMAGED):
-        return StorageError(f"{failure}. {rescue_hint(path.parent)}")
+    """Return `failure`; if the disk below `path` is full, the text also tells what to do."""
     if "MDB_MAP_FULL" in str(failure):
         return StorageError(f"{failure}: {NO_ADDRESSES_HINT}")
     if not is_full(path):

@@ -82,7 +82,7 @@ class Salvage:
 
 
 def read_pages(file: PageFile, roots: Roots, take: Take | None = None, reject: Take | None = None) -> Salvage:
-    """Give all readable items to `take`, in no particular order, and malformed ones to `reject`; return what is missing."""
+    """Give all readable items to `take`, unordered, and malformed ones to `reject`; return what is missing."""
     return _Walk(file, roots, take or _ignore, reject or _ignore).run()
 
 

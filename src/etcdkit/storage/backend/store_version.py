@@ -8,7 +8,7 @@ An operation that replaces the whole content (defragmentation, a received snapsh
 version beside the current one and then moves the pointer. These rules make a crash harmless at any moment:
 
   * A version has the file `building` until the pointer names it. Its data is synced before the pointer moves.
-  * Open removes versions that the pointer does not name. Without a pointer only unfinished versions may exist: if there
+  * Open removes unfinished versions and older ones. Without a pointer only unfinished versions may exist: if there
     is a finished one, the pointer file was lost, and open refuses the store.
   * LMDB must not open one path twice in a process: every version gets a new number.
 """
@@ -210,7 +210,9 @@ class StoreFolder:
                     f"the store {self.directory} has the version {path.name} but its pointer file "
                     f"{_POINTER!r} is missing. {rescue_hint(self.directory)}"
                 )
-            if not self._is_readonly:
+            # We leave only older versions and unfinished ones behind. Any other may be the only copy of some data.
+            is_left_over = number is None or int(path.name) < number or (path / _BUILDING).exists()
+            if not self._is_readonly and (is_left_over or not any(path.iterdir())):
                 self.remove(path)
         if number is None:
             return None
@@ -252,8 +254,9 @@ class StoreFolder:
 
     def begin_version(self) -> Path:
         """Make the folder of a new version, marked as unfinished."""
-        number = 1 + max((int(path.name) for path in self._versions()), default=0)
-        path = self._path(number)
+        number = (self._read_pointer() or 0) + 1
+        while (path := self._path(number)).exists():
+            number += 1
         path.mkdir(mode=0o700)
         (path / _BUILDING).touch(mode=0o600)
         sync_directory(path)

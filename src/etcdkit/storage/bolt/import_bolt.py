@@ -19,6 +19,7 @@ from typing import Any
 import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.file_digest import has_digest, matches_digest
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.backend import Backend
@@ -29,6 +30,7 @@ from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import is_revision
@@ -116,6 +118,9 @@ def import_bolt(
 def build_version(store: StoreFolder, path: Path, *, on_progress: Callable[[int], None] | None = None) -> Path:
     """Build a store version from a bbolt file, without making it current. On failure it is removed."""
     with BoltReader(path) as reader:
+        # Only a received file: upstream may have written to any other since it got its digest.
+        if path.name.endswith(".snap.db") and has_digest(path) and not matches_digest(path):
+            raise BoltError(f"{path} is damaged: it does not match its SHA-256. {rescue_hint(store.directory)}")
         unknown = [name for name in reader.bucket_names() if name not in buckets.BY_NAME]
         if unknown:
             raise BoltError(f"{path} has buckets that this version does not know: {b', '.join(unknown)!r}")

@@ -26,6 +26,7 @@ from etcdkit.transport.peer.world import World
 ANSWER_BODY_BYTES_MAX: Final = 64 * 1024
 # Four posts of the pipeline at a time, and one probe.
 POOLED_CONNECTIONS_MAX: Final = 5
+USER_AGENT: Final = "etcdkit"
 
 
 class PeerFailure(Exception):
@@ -49,7 +50,7 @@ async def dial(world: World, url: Url) -> ClientConnection:
 
 def request_head(world: World, url: Url, method: str, path: str, extra: Sequence[tuple[str, str]] = ()) -> bytes:
     """Return a request's head, with the headers that identify this member, and `extra`."""
-    fields = {"Host": url.address, "User-Agent": "etcdkit", **dict(world.identity.headers()), **dict(extra)}
+    fields = {"Host": url.address, "User-Agent": USER_AGENT, **dict(world.identity.headers()), **dict(extra)}
     return format_head(method, path, fields.items())
 
 

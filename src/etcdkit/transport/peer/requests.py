@@ -12,6 +12,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+import google_crc32c
+
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
@@ -21,6 +23,7 @@ from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64, FrameError, deco
 from etcdkit.transport.peer.message_filter import MessageRefusal, is_well_formed
 from etcdkit.transport.peer.receiver import SnapshotRefused
 from etcdkit.transport.peer.snapshot_file import SnapshotFile
+from etcdkit.transport.peer.snapshot_post import CHECKSUM_HEADER
 from etcdkit.transport.peer.stream_writer import StreamWriter
 
 if TYPE_CHECKING:
@@ -114,6 +117,7 @@ class SnapshotUpload:
         self._connection = connection
         self._sender = server.known(sender_of(request))
         self._length = int(request.headers.get("content-length", "0") or "0")
+        self._checksum = request.headers.get(CHECKSUM_HEADER)  # None from upstream and from releases up to 0.3.0
         self._envelope = bytearray()
         self._file: SnapshotFile | None = None  # Invariant: None until the message has been read and accepted.
         self._task: asyncio.Task[None] | None = None
@@ -155,6 +159,9 @@ class SnapshotUpload:
         end = U64.size + size
         if len(self._envelope) < end:
             return
+        if self._checksum not in (None, str(google_crc32c.value(bytes(memoryview(self._envelope)[:end])))):
+            self._refuse(400, "failed to decode raft message (it does not match its checksum)")
+            return
         rest = bytes(memoryview(self._envelope)[end:])
         try:
             message = decode_message(bytes(memoryview(self._envelope)[U64.size : end]))
@@ -186,6 +193,7 @@ class SnapshotUpload:
             message.snapshot.index,
             rng=self._world.rng,
             on_room=self._connection.resume,
+            has_digest=self._checksum is not None,
         )
         self._task = self._world.start(self._save(message, self._file, max(0, self._length - envelope_bytes)))
         # A done callback, because it also runs if the task is cancelled before it starts.

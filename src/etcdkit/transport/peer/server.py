@@ -16,6 +16,7 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.transport.mux import ProtocolServer
+from etcdkit.transport.peer.client import USER_AGENT
 from etcdkit.transport.peer.connection import Handler, PeerConnection, RequestHead
 from etcdkit.transport.peer.network import PeerNetwork
 from etcdkit.transport.peer.pipeline import RAFT_PATH
@@ -75,6 +76,7 @@ class PeerServer:
         if incompatible:
             connection.answer(412, incompatible)
             return None
+        self.world.runs_etcdkit[self.known(sender_of(request))] = request.headers.get("user-agent") == USER_AGENT
         if method == "GET":
             return self._begin_stream(request, connection)
         self._add_remote(request)

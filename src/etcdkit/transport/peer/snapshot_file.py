@@ -7,6 +7,7 @@ Rules
   * Received bytes wait in memory up to a limit. Then the connection is not read until a thread has written them.
   * A snapshot is refused if the disk has no room for the file and for the store that is built from it. Go's etcd does
     not announce the size: then only the room for the file is checked here.
+  * A file that does not match its SHA-256 is refused. The digest stays in the file, for the installation.
 
 Upstream: snap.Snapshotter.SaveDBFrom.
 """
@@ -24,6 +25,7 @@ from typing import Final
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.file_digest import matches_digest
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 
@@ -35,7 +37,10 @@ _NAMES_TRIED_MAX: Final = 100
 class SnapshotFile:
     """Give it bytes with `feed`, then call `end` or `discard`. `on_room` is called when it takes bytes again."""
 
-    def __init__(self, directory: str, index: int, *, rng: random.Random, on_room: Callable[[], None]) -> None:
+    def __init__(
+        self, directory: str, index: int, *, rng: random.Random, on_room: Callable[[], None], has_digest: bool = False
+    ) -> None:
+        self._has_digest = has_digest
         self._directory = directory
         self._final_path = os.path.join(directory, f"{index:016x}.snap.db")
         self._rng = rng
@@ -125,6 +130,8 @@ class SnapshotFile:
         system.fsync(self._fd)
         os.close(self._fd)
         self._fd = -1
+        if self._has_digest and not matches_digest(self._path):
+            raise OSError("the received database does not match its SHA-256")
         is_copy = os.path.exists(self._final_path)  # of a file that raft may still need
         os.rename(self._path, self._final_path)
         self._path = "" if is_copy else self._final_path

@@ -2,6 +2,9 @@
 
     POST /raft/snapshot, Content-Type: application/octet-stream
 
+A peer that runs etcdkit also gets the CRC-32C of length and message in a header, and the file's SHA-256 after the file.
+Upstream would keep these bytes in its database, so it gets neither.
+
 The database is read in pieces, the next one when the peer has taken most of the last: memory use does not depend on
 its size. raft and the owner of the database get the result exactly once.
 
@@ -14,6 +17,9 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, Protocol
 
+import google_crc32c
+
+from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import Url
@@ -34,6 +40,7 @@ from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
 SNAPSHOT_PATH: Final = "/raft/snapshot"
+CHECKSUM_HEADER: Final = "x-etcdkit-message-crc32c"
 PIECE_BYTES: Final = 1 << 20
 # A receiver reads nothing while it syncs a large file, and answers only when all of it is on its disk.
 PATIENCE_SECONDS: Final = 300.0
@@ -42,7 +49,7 @@ OnDone = Callable[[bool], None]
 
 
 class SnapshotDatabase(Protocol):
-    """The bytes of a database file, which can be read once."""
+    """The `size` bytes of a database file and then their SHA-256, which can be read once."""
 
     size: int
 
@@ -115,29 +122,28 @@ class SnapshotPost:
         connection = await dial(self._world, url)
         try:
             frame = encode_message_frame(message)
-            head = request_head(
-                self._world,
-                url,
-                "POST",
-                SNAPSHOT_PATH,
-                [("Content-Type", "application/octet-stream"), ("Content-Length", str(len(frame) + database.size))],
-            )
+            headers, size = [("Content-Type", "application/octet-stream")], database.size
+            if self._world.runs_etcdkit.get(self._member_id):
+                headers.append((CHECKSUM_HEADER, str(google_crc32c.value(frame))))
+                size += DIGEST_BYTES
+            headers.append(("Content-Length", str(len(frame) + size)))
+            head = request_head(self._world, url, "POST", SNAPSHOT_PATH, headers)
             reader = IncomingAnswer(connection)
             connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
             self._world.counters.sent_bytes[self._member_id] += len(frame)
-            await self._write_file(connection, reader, database)
+            await self._write_file(connection, reader, database, size)
             check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), SNAPSHOT_PATH, self._member_id)
         finally:
             connection.close()
 
     async def _write_file(
-        self, connection: ClientConnection, reader: IncomingAnswer, database: SnapshotDatabase
+        self, connection: ClientConnection, reader: IncomingAnswer, database: SnapshotDatabase, size: int
     ) -> None:
         """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
         position = 0
-        while position < database.size and not reader.has_come:
+        while position < size and not reader.has_come:
             await asyncio.sleep(0)  # one piece in a turn, even if the database and the peer are fast
-            piece = await database.read(min(PIECE_BYTES, database.size - position))
+            piece = await database.read(min(PIECE_BYTES, size - position))
             if reader.has_come:
                 return
             connection.write(piece)

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Coroutine, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.tasks import TaskOwner
@@ -32,6 +32,7 @@ class World:
     rng: random.Random
     tasks: TaskOwner
     snap_directory: str
+    runs_etcdkit: dict[int, bool] = field(default_factory=dict)  # by member id, as its last request said
 
     @property
     def own_id(self) -> str:

@@ -12,9 +12,11 @@ from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums import checksum_of
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 from tests.unit.server.repair.test_log_replay import entry, v2
+from tests.unit.storage.stored import change_in_place, open_without_checksums
 
 START = 10  # the log begins after this entry
 MIDDLE = 50
@@ -31,7 +33,7 @@ def failed_swap(index):
     return entry(index, txn=txn)
 
 
-def write_member(data_dir, *special, unstored=()):
+def write_member(data_dir, *special, unstored=(), open_store=Backend.open):
     """Write 100 entries: puts, but for `special`. Return the records of the store."""
     by_index = {index: put(index) for index in range(1, 101)} | {each.index: each for each in special}
     entries = list(by_index.values())
@@ -42,7 +44,7 @@ def write_member(data_dir, *special, unstored=()):
         wal.persist(wal.encode_snapshot(WalSnapshot(START, 1, ConfState([1]))))
         for each in [*entries[START:], *unstored]:
             wal.persist(wal.encode([each], HardState(1, 1, each.index)))
-    with closing(Backend.open(member)) as backend:
+    with closing(open_store(member)) as backend:
         replay = OfflineApplier(backend)
         for each in entries:
             replay.apply(each)
@@ -118,7 +120,12 @@ def test_a_lost_entry_is_named_unless_the_store_shows_that_it_was_for_v3(is_v2, 
 
 @pytest.mark.parametrize("index", [5, MIDDLE])
 def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_path):
-    write_member(tmp_path, entry(70, put=pb.PutRequest(key=b"key1", ignore_value=True)), failed_swap(20))
+    write_member(
+        tmp_path,
+        entry(70, put=pb.PutRequest(key=b"key1", ignore_value=True)),
+        failed_swap(20),
+        open_store=open_without_checksums,
+    )
     [path] = tmp_path.glob("member/store/*/data.mdb")
     path.write_bytes(path.read_bytes().replace(b"<%d><" % index, b"<%d>!" % index))
     _, rescued = look(tmp_path)
@@ -127,9 +134,29 @@ def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_p
     assert any(note.startswith("values up to revision 20 cannot be compared") for note in rescued.notes)
 
 
+@pytest.mark.parametrize("index", [5, MIDDLE])
+def test_a_record_that_fails_its_checksum_is_named_or_made_again(index, tmp_path):
+    records = write_member(tmp_path)
+    [path] = tmp_path.glob("member/store/*/data.mdb")
+    change_in_place(path, b"<%d><" % index, b"<%d>!" % index)
+    found, rescued = look(tmp_path)
+    assert found == {key: value for key, value in records.items() if index == MIDDLE or b"<5>" not in value}
+    assert ["among them 'key5' (1 records" in line for line in rescued.missing] == [True] * (index == 5)
+    assert not rescued.uncertain
+
+
+def test_a_damaged_checksum_costs_no_record(tmp_path):
+    records = write_member(tmp_path)
+    [path] = tmp_path.glob("member/store/*/data.mdb")
+    change_in_place(path, checksum_of(*min(records.items())), b"1234")
+    found, rescued = look(tmp_path)
+    assert found == records and not rescued.missing
+    assert rescued.uncertain == ["records whose checksums are lost were taken as they are, in the buckets: key"]
+
+
 def test_zeros_in_a_value_are_named_unless_the_log_has_them_too(tmp_path):
     zeros = [entry(index, put=pb.PutRequest(key=b"blob%d" % index, value=bytes(600))) for index in (5, MIDDLE)]
-    write_member(tmp_path, *zeros)
+    write_member(tmp_path, *zeros, open_store=open_without_checksums)
     assert look(tmp_path)[1].uncertain == [
         "the value of 'blob5' at revision 6 has zeros where a lost sector would leave them"
     ]

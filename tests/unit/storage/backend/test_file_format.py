@@ -34,6 +34,7 @@ def test_a_store_of_format_3_is_read_and_converted(tmp_path):
     folder = data_file(tmp_path).parent
     for file in folder.iterdir():
         file.unlink()
+    (tmp_path / "store/current").write_text('{"schema": 1, "generation": 1}')
     with lmdb.open(str(folder), max_dbs=buckets.COUNT, lib_version=1) as env:
         for db in [env.open_db(name) for name in buckets.NAMES][buckets.KEY : buckets.LEASE + 1]:
             with env.begin(write=True) as txn:

@@ -26,12 +26,6 @@ def test_a_full_disk_is_named_and_another_failure_stays(tmp_path: Path, monkeypa
     assert explained.startswith(f"{failure}: no space left on device below {tmp_path}: ")
 
 
-def test_a_damaged_page_names_the_command_that_helps() -> None:
-    failure = StorageError("backend: mdb_cursor_get: MDB_CORRUPTED: Located page was wrong type")
-    explained = str(explain_failure(failure, Path("/d/member/store/00000001")))
-    assert explained.startswith(f"{failure}. ") and explained.endswith("restore /d --data-dir /d.restored")
-
-
 def test_a_store_without_room_for_its_lock_file_is_an_error_and_no_sigbus(tmp_path):
     with small_disk(tmp_path / "disk", MIB) as disk:
         backend = Backend.open(disk.path)

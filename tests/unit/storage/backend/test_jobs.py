@@ -247,7 +247,7 @@ def test_a_pointer_that_does_not_move_poisons(tmp_path: Path, monkeypatch: pytes
     backend = Backend.open(tmp_path)
     Writer(backend).write(10)
 
-    def refuse(path: Path, *, origin: str) -> None:
+    def refuse(path: Path, **pointer: object) -> None:
         raise OSError(5, "Input/output error")
 
     monkeypatch.setattr(backend._store, "finish_version", refuse)

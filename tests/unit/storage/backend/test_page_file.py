@@ -15,7 +15,7 @@ def test_both_metas_are_found_and_noise_is_no_page(tmp_path: Path) -> None:
     assert len(file.roots) == 2 and file.roots[0] > file.roots[1]
     root = file.read_page(file.roots[0].main_root)
     assert kind_of(root) == LEAF
-    assert len(nodes_of(file, root, set())[0]) == 10
+    assert len(nodes_of(file, root, set())[0]) == 11
     assert kind_of(file.read_page(10**6)) == kind_of(b"\xff" * 4096) == 0
     assert children_of(b"\xff" * 4096) is None
     file.close()

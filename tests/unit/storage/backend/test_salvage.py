@@ -8,19 +8,19 @@ from pathlib import Path
 import pytest
 
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.page_file import BRANCH, LEAF, OVERFLOW, PageFile, kind_of, read_free_pages
 from etcdkit.storage.backend.salvage import Gap, Salvage, read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.unit.storage.stored import open_without_checksums
 
 Found = dict[bytes, bytes]
 
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """The data file of a store with several hundred pages."""
-    backend = Backend.open(tmp_path)
+    """The data file of a store of schema 1 with several hundred pages."""
+    backend = open_without_checksums(tmp_path)
     store = Store(backend)
     store.restore()
     for number in range(1, 8001):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.schema import buckets
 from tests.unit.storage.stored import store_origin
 
@@ -38,8 +40,9 @@ def build_next(tmp_path: Path, value: bytes) -> tuple[StoreFolder, Path]:
     store = StoreFolder(tmp_path / "store")
     path = store.begin_version()
     version = StoreVersion(path)
-    with version.env.begin(write=True) as txn:
-        txn.put(b"k", value, db=version.dbs[buckets.LEASE])
+    writer = BackendWriter(version, version.env.begin(write=True))
+    writer.write(buckets.LEASE, [(b"k", value)])
+    writer.commit()
     version.close()
     return store, path
 
@@ -92,10 +95,26 @@ def test_a_first_start_may_crash_before_it_marks_its_folder(tmp_path: Path) -> N
     assert value_in(tmp_path) is None
 
 
+def test_a_damaged_pointer_removes_nothing(tmp_path):
+    pointer = make_store(tmp_path, b"v") / "current"
+    text = pointer.read_text()
+    pointer.write_text(text.replace('"generation": 1', '"generation": 3'))
+    with pytest.raises(StorageError, match="points to version 3"):
+        Backend.open(tmp_path)
+    pointer.write_text(text)
+    assert value_in(tmp_path) == b"v"
+
+
+def test_an_operators_copy_in_the_folder_stays(tmp_path):
+    directory = make_store(tmp_path, b"v")
+    copy = shutil.copytree(directory / "00000001", directory / "20250101")
+    assert value_in(tmp_path) == b"v" and (copy / "data.mdb").exists()
+
+
 def test_a_newer_schema_is_refused(tmp_path: Path) -> None:
     directory = make_store(tmp_path, b"v")
-    (directory / "current").write_text(json.dumps({"schema": 2, "generation": 1, "origin": "new"}))
-    with pytest.raises(StorageError, match="schema version 2, this program knows 1"):
+    (directory / "current").write_text(json.dumps({"schema": 3, "generation": 1, "origin": "new"}))
+    with pytest.raises(StorageError, match="schema version 3, this program knows 2"):
         Backend.open(tmp_path)
 
 

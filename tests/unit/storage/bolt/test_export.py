@@ -39,7 +39,7 @@ def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch:
 
     near, far = os.pipe()
     with ThreadPoolExecutor() as pool, open(near, "rb") as stream:
-        exported = pool.submit(export.run, backend.version.path, 1, far)
+        exported = pool.submit(export.run, backend.version.path, 1, far, *backend.version.expected_totals)
         assert closed.wait(PATIENCE_SECONDS)
         assert stream.read(len(content) + 32) == content + hashlib.sha256(content).digest()
         exported.result()
@@ -51,7 +51,7 @@ def start_slow_export(backend, monkeypatch):
     popen = subprocess.Popen
     program = "import sys, etcdkit.storage.bolt.export as e; e.STREAM_SECONDS_MAX = 0; sys.exit(e.main(sys.argv[1:]))"
     with monkeypatch.context() as patch:
-        patch.setattr(subprocess, "Popen", lambda words, **more: popen([words[0], "-c", program, *words[-3:]], **more))
+        patch.setattr(subprocess, "Popen", lambda words, **more: popen([words[0], "-c", program, *words[-4:]], **more))
         job = backend.start_export()
         while not job.poll():
             backend.poll(time.monotonic())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import socket
 from pathlib import Path
 
@@ -23,6 +24,7 @@ from etcdkit.raft.constants import (
     MSG_STORAGE_APPEND_RESP,
 )
 from etcdkit.transport.peer.network import REMOTES_MAX, leave_out_covered
+from etcdkit.transport.peer.requests import SnapshotUpload
 from tests.exports import BytesDatabase
 from tests.patience import until
 from tests.unit.transport.peer.members import CLUSTER, Both, Member, is_attached, run
@@ -384,7 +386,7 @@ def test_a_snapshot_of_some_megabytes_arrives_whole(tmp_path: Path) -> None:
             message, path = both.two.recorder.snapshots[0]
             assert done == [True] and both.one.recorder.snapshots_reported == [(2, True)]
             assert Path(path) == tmp_path / "two" / "000000000000000b.snap.db"
-            assert Path(path).read_bytes() == content
+            assert Path(path).read_bytes() == content + hashlib.sha256(content).digest()
             assert message.snapshot is not None and message.snapshot.data == b'{"v2":1}'
             sent, received = both.one.network.metrics(), both.two.network.metrics()
             await until(lambda: received.snapshot_receive_success[1] == 1)
@@ -413,6 +415,21 @@ def test_a_snapshot_that_fails_is_reported_once_and_leaves_nothing(tmp_path: Pat
             await until(lambda: not list((tmp_path / "two").iterdir()))
             assert not both.two.recorder.snapshots
             assert bool(both.one.recorder.removed_here) == (trouble == "refused")
+
+    run(body())
+
+
+@pytest.mark.parametrize(("old", "said"), [(b"database", "SHA-256"), (b'{"v2":1}', "checksum")])
+def test_a_snapshot_that_changes_on_its_way_is_refused(tmp_path, monkeypatch, old, said):
+    on_body = SnapshotUpload.on_body
+    monkeypatch.setattr(SnapshotUpload, "on_body", lambda upload, data: on_body(upload, data.replace(old, old.upper())))
+
+    async def body():
+        async with Both(tmp_path) as both:
+            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(b"database"))
+            await until(lambda: both.one.recorder.snapshots_reported)
+            assert both.one.recorder.snapshots_reported == [(2, False)] and not both.two.recorder.snapshots
+        assert any(f"does not match its {said}" in line.get("error", "") for line in both.two.log_lines())
 
     run(body())
 

@@ -1,0 +1,33 @@
+"""The SHA-256 that follows the database in a snapshot file. The file's size shows whether it is there."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from pathlib import Path
+from typing import Final
+
+DIGEST_BYTES: Final = 32
+_SECTOR_BYTES: Final = 512
+# Large, because a thread has to wait for the interpreter lock after each read.
+_READ_BYTES: Final = 4 << 20
+
+
+def has_digest(path: Path | str) -> bool:
+    return os.path.getsize(path) % _SECTOR_BYTES == DIGEST_BYTES
+
+
+def read_digests(path: Path | str) -> tuple[bytes, bytes]:
+    """Return the last bytes of a file, and the SHA-256 of what is before them. Raise OSError."""
+    with open(path, "rb") as file:
+        digest = hashlib.sha256()
+        left = os.fstat(file.fileno()).st_size - DIGEST_BYTES
+        while left > 0 and (chunk := file.read(min(left, _READ_BYTES))):
+            digest.update(chunk)
+            left -= len(chunk)
+        return file.read(DIGEST_BYTES), digest.digest()
+
+
+def matches_digest(path: Path | str) -> bool:
+    expected, found = read_digests(path)
+    return expected == found

@@ -1,0 +1,47 @@
+"""Reads the whole store once a day, slowly, to find damage in records that no client asks for.
+
+A start verifies everything, too, so it counts as the first scrub. Damage raises StorageError, which stops the member.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import closing
+from typing import Final
+
+from etcdkit.base.log import log_info
+from etcdkit.base.tasks import TaskOwner
+from etcdkit.server.environment import Environment
+from etcdkit.storage.backend.bucket_store import ServerBackend
+
+INTERVAL_SECONDS: Final = 24 * 3600.0
+# A store of 10 GB takes about an hour and a half.
+BYTES_PER_SECOND: Final = 2_000_000
+
+
+class Scrub:
+    """`last_success_seconds` is a Unix time; it stays 0 if the store has no checksums."""
+
+    def __init__(self, environment: Environment, backend: ServerBackend, tasks: TaskOwner) -> None:
+        self._environment = environment
+        self._backend = backend
+        self._tasks = tasks
+        self._began_at = environment.loop.time()
+        self._is_running = False
+        self.last_success_seconds = environment.wall_ns() / 1e9 if backend.has_checksums else 0.0
+
+    def tick(self, now: float) -> None:
+        """Start a scrub if one is due."""
+        if now >= self._began_at + INTERVAL_SECONDS and not self._is_running and self._backend.has_checksums:
+            self._began_at, self._is_running = now, True
+            self._tasks.start(self._run())
+
+    async def _run(self) -> None:
+        verified_bytes = 0
+        with closing(self._backend.start_scrub()) as steps:
+            for size in steps:
+                verified_bytes += size
+                await asyncio.sleep(size / BYTES_PER_SECOND)
+        self._is_running = False
+        self.last_success_seconds = self._environment.wall_ns() / 1e9
+        log_info(self._environment.log, "scrubbed the store; it is intact", bytes=verified_bytes)

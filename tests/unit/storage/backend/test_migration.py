@@ -1,0 +1,140 @@
+"""A store of schema 1 gets its checksums, whatever interrupts that."""
+
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+
+from etcdkit.storage.backend import Backend, migration
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.offline import defragment_store
+from etcdkit.storage.backend.store_version import expects_checksums
+from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.revisions import encode_revision
+from tests.exports import export_to_file
+from tests.small_disk import MIB, small_disk
+from tests.unit.log_lines import Lines, logger_with
+from tests.unit.storage.stored import open_without_checksums
+
+DATA = "store/00000001/data.mdb"
+KILLED_AFTER_ONE_STEP = """
+import logging, os, sys
+from etcdkit.storage.backend import Backend, migration
+migration.STEP_CHUNKS, step = 1, migration._step
+migration._step = lambda *arguments: step(*arguments) and os.kill(os.getpid(), 9)
+Backend.open(sys.argv[1], log=logging.getLogger()).close()
+"""
+
+
+def write_old(member, count=2500):
+    with closing(open_without_checksums(member)) as backend:
+        for number in range(count):
+            backend.put(buckets.KEY, encode_revision(number + 2, 0), b"%0300d" % number)
+        backend.put(buckets.AUTH_USERS, b"long" * 200, b"user")
+        backend.end_entry(7, 1)
+        backend.flush()
+        return content_of(backend)
+
+
+def content_of(backend):
+    return [backend.scan(bucket, b"", None) for bucket in buckets.ALL]
+
+
+def start(member):
+    return closing(Backend.open(member, log=logger_with(Lines())))
+
+
+def assert_migrates(member, content):
+    with start(member) as backend:
+        assert backend.has_checksums and content_of(backend) == content
+    assert expects_checksums(member / "store")
+
+
+def test_it_ends_although_every_start_is_killed(tmp_path):
+    content = write_old(tmp_path)
+    codes = [subprocess.run([sys.executable, "-c", KILLED_AFTER_ONE_STEP, tmp_path]).returncode for _ in range(6)]
+    assert codes == [-signal.SIGKILL] * 5 + [0]  # users, three times keys, meta
+    assert_migrates(tmp_path, content)
+
+
+def test_a_power_cut_in_each_commit(tmp_path, monkeypatch):
+    """LMDB syncs a commit's pages before it writes the meta page. A cut leaves any part of those pages."""
+    member, rng = tmp_path / "member", random.Random(1)
+    content = write_old(member)
+    shutil.copytree(member, tmp_path / "old")
+    states, name_step = [], migration._name_step
+    with monkeypatch.context() as patch:  # each transaction calls it before its commit
+        patch.setattr(migration, "STEP_CHUNKS", 1)
+        patch.setattr(migration, "_name_step", lambda *a: states.append((member / DATA).read_bytes()) or name_step(*a))
+        assert_migrates(member, content)
+    states = [(tmp_path / "old" / DATA).read_bytes(), *states, (member / DATA).read_bytes()]
+    assert len(set(states)) == 9
+    for number, (before, after) in enumerate(zip(states, [*states[1:], states[-1]], strict=True)):
+        torn = bytearray(before.ljust(len(after), b"\0"))
+        for at in range(2 * os.sysconf("SC_PAGE_SIZE"), len(after), 512):
+            if rng.random() < 0.5:
+                torn[at : at + 512] = after[at : at + 512]
+        cut = shutil.copytree(tmp_path / "old", tmp_path / str(number))
+        (cut / DATA).write_bytes(torn)
+        (cut / "store/current.tmp").write_text('{"sch')
+        assert_migrates(cut, content)
+
+
+def test_it_begins_again_if_an_earlier_release_wrote_in_between(tmp_path):
+    write_old(tmp_path)
+    subprocess.run([sys.executable, "-c", KILLED_AFTER_ONE_STEP, tmp_path])
+    with closing(Backend.open(tmp_path)) as backend:
+        backend.put(buckets.AUTH_USERS, b"long" * 200, b"changed")
+        backend.end_batch()
+        content = content_of(backend)
+    assert_migrates(tmp_path, content)
+
+
+def test_it_needs_little_room_and_none_of_the_quota(tmp_path):
+    with small_disk(tmp_path / "disk", 20 * MIB) as disk:
+        write_old(disk.path, 20_000)
+        with closing(Backend.open(disk.path)) as backend:
+            size, overhead = backend.size_bytes(), backend.overhead_bytes()
+        disk.leave_free(1.5 * MIB)
+        with start(disk.path) as backend:
+            assert backend.has_checksums and backend.size_bytes() < 1.03 * size
+            # Any commit leaves a few free pages, which the next ones use.
+            assert backend.size_bytes() - backend.overhead_bytes() <= size - overhead + 8 * os.sysconf("SC_PAGE_SIZE")
+
+
+@pytest.mark.parametrize("is_foreseen", [True, False])
+def test_without_room_the_store_works_as_before(tmp_path, monkeypatch, is_foreseen):
+    if not is_foreseen:  # as under a disk quota
+        monkeypatch.setattr(migration, "check_room", lambda *_, **__: None)
+    with small_disk(tmp_path / "disk", 30 * MIB) as disk:
+        write_old(disk.path, 20_000)
+        disk.leave_free(80_000)
+        with start(disk.path) as backend:
+            assert not backend.has_checksums
+            backend.put(buckets.LEASE, b"12345678", b"lease")
+            backend.end_entry(8, 1)
+            backend.flush()
+            content = content_of(backend)
+            export_to_file(backend, tmp_path / "backup.db")
+        disk.leave_free(15 * MIB)
+        defragment_store(disk.path / "store", lambda size: None)
+        assert_migrates(disk.path, content)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "said"),
+    [
+        (b"consistent_index", b"consistent_indey", "the applied index is missing"),
+        (encode_revision(99, 0), encode_revision(3, 0), "not in order"),
+    ],
+)
+def test_visible_damage_is_refused(tmp_path, old, new, said):
+    write_old(tmp_path)
+    (tmp_path / DATA).write_bytes((tmp_path / DATA).read_bytes().replace(old, new))
+    with pytest.raises(StoreDamaged, match=said):
+        start(tmp_path)

@@ -1,0 +1,106 @@
+"""The file changes under an open backend: each way to read it ends in StoreDamaged, and the backend stops."""
+
+import struct
+from contextlib import closing, suppress
+
+import pytest
+
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.offline import defragment_store
+from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
+from etcdkit.storage.schema.revisions import encode_revision
+from tests.exports import export_to_file
+from tests.patience import wait_until
+from tests.unit.storage.stored import change_in_place
+
+RECORD = encode_revision(2, 300)
+
+
+@pytest.fixture
+def backend(tmp_path):
+    with closing(Backend.open(tmp_path)) as backend:
+        for number in range(600):
+            backend.put(KEY, encode_revision(2, number), b"<%d>" % number * 20)
+        backend.put(AUTH_USERS, b"alice", b"old password")
+        backend.end_entry(1, 1)
+        backend.flush()
+        yield backend
+
+
+def change_value(backend):
+    change_in_place(backend.version.path / "data.mdb", b"<300>", b"<301>")
+
+
+def change_key(backend):
+    change_in_place(backend.version.path / "data.mdb", RECORD, encode_revision(3, 300))
+
+
+def shorten_leaf(backend):
+    """The page says that it has one record. All that can be read is intact."""
+    page_bytes = backend.version.env.stat()["psize"]
+    with (backend.version.path / "data.mdb").open("r+b") as file:
+        file.seek(file.read().index(b"<300>") // page_bytes * page_bytes + 12)
+        file.write(struct.pack("<H", 18))
+
+
+def defragment(backend):
+    job = backend.start_defragment()
+    wait_until(lambda: backend.poll(0.0) or job.poll())
+
+
+READS = {
+    "get": lambda backend: backend.get(KEY, RECORD),
+    "get_records": lambda backend: backend.get_records([RECORD]),
+    "scan": lambda backend: backend.scan(KEY, encode_revision(2, 200), encode_revision(2, 301)),
+    "scan from it": lambda backend: backend.scan(KEY, RECORD, None, 1),
+    "hash": lambda backend: backend.hash(),
+    "scrub": lambda backend: list(backend.start_scrub()),
+    "defragment": defragment,
+    "export": lambda backend: export_to_file(backend, backend.version.path / "backup.db"),
+}
+
+
+@pytest.mark.parametrize("damage", [change_value, change_key, shorten_leaf])
+@pytest.mark.parametrize("read", READS)
+def test_a_read_fails_and_stops_the_backend_even_if_its_error_is_swallowed(backend, damage, read):
+    damage(backend)
+    with pytest.raises((StoreDamaged, JobError)):
+        READS[read](backend)
+    with pytest.raises(StorageError, match="00000001/data.mdb is damaged: in the bucket key, .* etcdutl snapshot"):
+        backend.poll(0.0)
+
+
+def test_an_outdated_record_is_not_served(backend):
+    backend.put(AUTH_USERS, b"alice", b"new password")
+    backend.end_entry(2, 1)
+    backend.flush()
+    change_in_place(backend.version.path / "data.mdb", b"new password", b"old password")
+    with pytest.raises(StoreDamaged, match="authUsers, the record 'alice' does not match"):
+        backend.get(AUTH_USERS, b"alice")
+
+
+def test_nothing_is_committed_on_top_of_an_older_file(backend):
+    path = backend.version.path / "data.mdb"
+    older = path.read_bytes()
+    backend.end_entry(2, 1)
+    backend.flush()
+    with path.open("r+b") as file:
+        file.write(older)
+    backend.end_entry(3, 1)
+    with pytest.raises(StoreDamaged, match="does not hold the last commit"):
+        backend.flush()
+
+
+@pytest.mark.parametrize("damage", [change_value, change_key, shorten_leaf])
+def test_a_write_beside_the_damage_does_not_hide_it(backend, tmp_path, damage):
+    damage(backend)
+    backend.delete(KEY, encode_revision(2, 260))
+    backend.end_entry(2, 1)
+    with suppress(StoreDamaged):
+        backend.close()
+    with pytest.raises(StoreDamaged):
+        defragment_store(tmp_path / "store", lambda size: None)
+    assert len(list(tmp_path.glob("store/*/data.mdb"))) == 1
