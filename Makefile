@@ -18,7 +18,7 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-all browser scenarios sim crash campaign client-campaign backup-model rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-all browser scenarios sim crash campaign client-campaign backup-model rescue-model damage attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -101,6 +101,9 @@ client-campaign: dev  ## the Python client while members fail ROUNDS times (defa
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
 	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
+
+damage: dev           ## random damage to the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
+	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/test_store_damage.py
 
 rescue-model: dev     ## rescues of randomly damaged members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py

@@ -24,13 +24,15 @@ EXIT_CRASHED: Final = 2
 _texts: dict[int, bytes] = {}
 
 
-@ctypes.CFUNCTYPE(None, ctypes.c_int)
 def _on_crash(number: int) -> None:
     try:
         os.write(STDERR, _texts[number])
         faulthandler.dump_traceback(STDERR, all_threads=False)
     finally:
         os._exit(EXIT_CRASHED)
+
+
+_HANDLER: Final = ctypes.CFUNCTYPE(None, ctypes.c_int)(_on_crash)
 
 
 def report_crashes(store: Path) -> None:
@@ -41,4 +43,4 @@ def report_crashes(store: Path) -> None:
             f"etcd: crashed with {number.name}. The usual cause is that {store.absolute()}/*/data.mdb is damaged. "
             f"Start the member again: that verifies the file. If it fails, recover it. {rescue_hint(store)}\n"
         )
-        libc.signal(int(number), _on_crash)
+        libc.signal(int(number), _HANDLER)

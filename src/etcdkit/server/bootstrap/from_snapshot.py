@@ -21,13 +21,13 @@ we; 3.5.1 leaves that of the old cluster.
 
 from __future__ import annotations
 
-import hashlib
 import os
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+from etcdkit.base.file_digest import has_digest, read_digests
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
@@ -107,21 +107,14 @@ def restore(
 
 def check_digest(snapshot: Path, *, check_hash: bool) -> None:
     """Raise ArchiveRefused unless the SHA-256 at the file's end is that of the data before it."""
-    with open(snapshot, "rb") as file:
-        size = os.fstat(file.fileno()).st_size
-        has_hash = size % SECTOR_BYTES == DIGEST_BYTES
-        if not check_hash:
-            return
-        if not has_hash:
-            raise ArchiveRefused("snapshot missing hash but --skip-hash-check=false")
-        digest = hashlib.sha256()
-        left = size - DIGEST_BYTES
-        while left and (chunk := file.read(min(left, HASH_CHUNK_BYTES))):
-            digest.update(chunk)
-            left -= len(chunk)
-        expected = file.read(DIGEST_BYTES)
-    if digest.digest() != expected:
-        raise ArchiveRefused(f"expected sha256 {_as_list(expected)}, got {_as_list(digest.digest())}")
+    has_hash = has_digest(snapshot)
+    if not check_hash:
+        return
+    if not has_hash:
+        raise ArchiveRefused("snapshot missing hash but --skip-hash-check=false")
+    expected, found = read_digests(snapshot)
+    if found != expected:
+        raise ArchiveRefused(f"expected sha256 {_as_list(expected)}, got {_as_list(found)}")
 
 
 def _as_list(digest: bytes) -> str:

@@ -354,8 +354,8 @@ def expects_checksums(store: Path) -> bool:
         return True
 
 
-def _database_bytes(stat: dict[str, int]) -> int:
-    return (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * stat["psize"]
+def _database_bytes(stat: Any) -> int:
+    return int((stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * stat["psize"])
 
 
 def _allocate_lock_file(path: Path) -> None:

@@ -71,8 +71,9 @@ class Verifier:
         if self._recent.find(checksum) % CHECKSUM_BYTES == 0:
             return True
         self._blocks.set_range(block_key(buckets.KEY, key))
-        self._recent = self._blocks.value()
-        return self._recent.find(checksum) % CHECKSUM_BYTES == 0
+        block: bytes = self._blocks.value()
+        self._recent = block
+        return block.find(checksum) % CHECKSUM_BYTES == 0
 
     def read_block(self, bucket: Bucket, key: bytes | None) -> Block:
         """Return the block that covers `key`; for None, the final block."""
