@@ -105,7 +105,8 @@ async def _can_have_quorum(view: HasData, server: Server, ask: Ask) -> bool:
 
     Each call of that cluster leads here again, so a volume that returns later is noticed.
     """
-    voters = [member for member in view.members if not member.is_learner]
+    # The view may be outdated, so a learner on another machine may be a voter by now.
+    voters = [member for member in view.members if not (member.is_learner and _is_shared(member, server))]
     count = sum(not _is_shared(member, server) for member in voters)
     voter_urls = {url for member in voters for url in member.peer_urls}
     for own in server.membership.get_members():

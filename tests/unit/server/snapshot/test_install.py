@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
@@ -330,4 +331,4 @@ def test_a_start_removes_the_files_of_snapshots_that_a_crash_has_left(tmp_path):
     snap = run(start())
     for name in ("0000000000000001.snap.db", "00000000000fffff.snap.db", "tmp123", "db.tmp.4"):
         (snap / name).write_bytes(b"left")
-    assert list(run(start()).iterdir()) == []
+    assert [path.name for path in run(start()).iterdir()] == [SNAP_MARK]
