@@ -1,8 +1,10 @@
 """Members of ours in real trouble: killed, stopped, cut off, again and again, under load from clients on all of them.
 
 No acknowledged write is lost, the history is linearizable, watches are complete, all members hold the same in the end.
+No put is applied twice.
 
-ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed.
+ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed. ETCDKIT_RELEASE_BIN names the
+`bin` folder of an earlier release of etcdkit, for mixed clusters with it.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import asyncio
 import os
 import random
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractAsyncContextManager, suppress
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from pathlib import Path
 
 import pytest
@@ -26,6 +28,7 @@ from tests.patience import PATIENCE_SECONDS
 
 IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
 ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))
+RELEASE_BIN = os.environ.get("ETCDKIT_RELEASE_BIN", "")
 CLIENTS_PER_MEMBER = 2
 # Frequent snapshots and a short log: whoever was away comes back by a snapshot as often as by the log.
 FLAGS = ("--snapshot-count=200", "--experimental-snapshot-catchup-entries=100")
@@ -42,8 +45,17 @@ async def _kill_one(board: Board, clients: Clients, rng: random.Random) -> None:
 
 
 async def _kill_the_leader(board: Board, clients: Clients, rng: random.Random) -> None:
+    """A refused connection starts an election at once. Behind a proxy that accepts it, the timeout must do that."""
     victim = await board.find_leader()
-    board.kill(victim)
+    async with board.links.refusing(victim) if rng.random() < 0.7 else nullcontext():
+        board.kill(victim)
+        await clients.wait_done(rng.randrange(200))
+    board.start(victim)
+
+
+async def _stop_the_leader(board: Board, clients: Clients, rng: random.Random) -> None:
+    victim = await board.find_leader()
+    await board.stop(victim)
     await clients.wait_done(rng.randrange(200))
     board.start(victim)
 
@@ -87,7 +99,15 @@ async def _cut_off(board: Board, clients: Clients, rng: random.Random) -> None:
     await board.links.heal()
 
 
-TROUBLES: tuple[Nemesis, ...] = (_kill_one, _kill_the_leader, _kill_all, _pause_one, _cut_one_way, _cut_off)
+TROUBLES: tuple[Nemesis, ...] = (
+    _kill_one,
+    _kill_the_leader,
+    _stop_the_leader,
+    _kill_all,
+    _pause_one,
+    _cut_one_way,
+    _cut_off,
+)
 
 
 @pytest.mark.parametrize("size", [3, 5])
@@ -98,13 +118,18 @@ def test_a_cluster_keeps_its_promises_in_trouble(tmp_path: Path, size: int) -> N
     asyncio.run(_campaign(running_board(tmp_path, size, *FLAGS), TROUBLES, ROUNDS, random.Random(seed)))
 
 
-async def _split_the_first_as_leader(board: Board, clients: Clients, rng: random.Random) -> None:
-    """It loses the others, or one direction to them, while its clients go on reading."""
+async def _fail_the_first_as_leader(board: Board, clients: Clients, rng: random.Random) -> None:
+    await board.wait_serving()
     while (leader := await board.find_leader()) != 0:
         with suppress(EtcdError):
             async with AsyncRpcClient([board.endpoints[leader]]) as client:
                 await client.maintenance.move_leader(board.ids[0], timeout=ATTEMPT_SECONDS)
         await clients.wait_done(10)
+    await rng.choice([_split_the_first, _split_the_first, _kill_the_leader, _stop_the_leader])(board, clients, rng)
+
+
+async def _split_the_first(board: Board, clients: Clients, rng: random.Random) -> None:
+    """It loses the others, or one direction to them, while its clients go on reading."""
     outward, inward = [(0, 1), (0, 2)], [(1, 0), (2, 0)]
     await board.links.cut(rng.choice([outward + inward, outward, inward, [(0, 1), (1, 0)]]))
     await clients.wait_done(rng.randrange(200, 600))
@@ -114,11 +139,20 @@ async def _split_the_first_as_leader(board: Board, clients: Clients, rng: random
 @pytest.mark.parametrize("version", ["3.7.4", *(["3.5.36", "3.6.17"] if IS_LONG else [])])
 @pytest.mark.parametrize("leads", ["ours", "go"])
 @pytest.mark.timeout(120 + ROUNDS * 30)
-def test_a_mixed_cluster_is_linearizable_under_partitions(tmp_path: Path, leads: str, version: str) -> None:
+def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str, version: str) -> None:
     """Our leader counts the follower that asks for a read as a witness, also if that is one of Go's."""
     others = dict.fromkeys([1, 2] if leads == "ours" else [0], go_etcd(version) / "etcd")
     board = running_board(tmp_path, 3, f"--behave-as={version[:3]}", others=others)
-    asyncio.run(_campaign(board, [_split_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
+    asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
+
+
+@pytest.mark.skipif(not RELEASE_BIN, reason="ETCDKIT_RELEASE_BIN does not name the programs of an earlier release")
+@pytest.mark.parametrize("leads", ["ours", "release"])
+@pytest.mark.timeout(120 + ROUNDS * 30)
+def test_a_cluster_with_an_earlier_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
+    others = dict.fromkeys([1, 2] if leads == "ours" else [0], Path(RELEASE_BIN).absolute() / "etcd")
+    board = running_board(tmp_path, 3, others=others)
+    asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
 
 
 async def _campaign(

@@ -41,6 +41,10 @@ class Board:
     def kill(self, number: int) -> None:
         self._members[number].kill()
 
+    async def stop(self, number: int) -> None:
+        """Send SIGTERM, and wait for the exit. In a thread, because the leader transfer needs the links."""
+        await asyncio.to_thread(self._members[number].stop)
+
     def pause(self, number: int) -> None:
         self._members[number].running.pause()
 

@@ -38,6 +38,8 @@ PAUSE_SECONDS: Final = 0.004
 KEYS: Final = 8
 PREFIX: Final = b"c/"
 PREFIX_END: Final = b"c0"
+# Each key below it is put once, so version 2 shows a request that was applied twice. Ranges end before these keys.
+NEW_PREFIX: Final = PREFIX + b"new/"
 
 
 class Clients:
@@ -105,6 +107,9 @@ class Clients:
         request = operation.request
         assert not isinstance(request, V2Call)
         _, message = to_proposal(request)
+        if isinstance(request, Put) and request.key == NEW_PREFIX:
+            # For the model they are all one key, because it copies its keys at each revision.
+            message.key += request.value
         try:
             answer = await client.call(_verb(request), message, CALL_SECONDS)
         except EtcdError as error:
@@ -131,12 +136,14 @@ def _verb(request: Request) -> Any:
 def _choose(rng: random.Random, number: int, seen: dict[bytes, int]) -> Request:
     key, value = PREFIX + b"k%d" % rng.randrange(KEYS), b"%d" % number
     chance = rng.random()
+    if chance < 0.15:
+        return Put(NEW_PREFIX, value)
     if chance < 0.4:
         return Put(key, value)
     if chance < 0.6:
         other = PREFIX + b"k%d" % rng.randrange(KEYS)
         return Txn((Compare(key, MOD_REVISION, seen.get(key, 0)),), (Put(key, value),), (Put(other, value),))
-    end = PREFIX_END if rng.random() < 0.5 else b""
+    end = NEW_PREFIX if rng.random() < 0.5 else b""
     return Range(PREFIX if end else key, end, is_serializable=chance > 0.9)
 
 
@@ -165,4 +172,6 @@ class Watcher:
             revision = event.kv.mod_revision
             if self.events and revision < self.events[-1][0]:
                 self.faults.append(f"{self.endpoint} told revision {revision} after {self.events[-1][0]}")
+            if event.kv.key.startswith(NEW_PREFIX) and event.kv.version != 1:
+                self.faults.append(f"{self.endpoint}: the put of {event.kv.key!r} was applied twice")
             self.events.append((revision, event.kv.key, event.kv.value))

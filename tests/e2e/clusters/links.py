@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
@@ -42,9 +43,21 @@ class Links:
         self._is_closed = False
 
     async def start(self) -> None:
-        for number, port in enumerate(self._proxy_ports):
-            server = await asyncio.start_server(partial(self._accept, number), "127.0.0.1", port)
-            self._servers.append(server)
+        for number in range(len(self._proxy_ports)):
+            self._servers.append(await self._listen(number))
+
+    async def _listen(self, number: int) -> asyncio.Server:
+        return await asyncio.start_server(partial(self._accept, number), "127.0.0.1", self._proxy_ports[number])
+
+    @asynccontextmanager
+    async def refusing(self, number: int) -> AsyncIterator[None]:
+        """Refuse new connections to a member, as its own port does when its process is gone."""
+        # A server that is closed leaks the connections that it has just accepted.
+        asyncio.get_running_loop().remove_reader(self._servers[number].sockets[0].fileno())
+        await _take_turns()
+        self._servers[number].close()
+        yield
+        self._servers[number] = await self._listen(number)
 
     async def close(self) -> None:
         self._is_closed = True
