@@ -33,6 +33,7 @@ def read_options():
     parser.add_argument("--behave-as", help="of etcdkit's members (default: 3.6; auto with --move-from)")
     parser.add_argument("--cores", type=int, default=0, help="run everything on so many cores")
     parser.add_argument("--rivals", type=int, default=0, help="busy processes on the same cores")
+    parser.add_argument("--only-failover", action="store_true", help="end after the restarts and the kill")
     parser.add_argument("--keep", action="store_true", help="keep logs and data, even if all is well")
     options = parser.parse_args()
     if min(options.cores, options.rivals) < 0:
@@ -63,7 +64,8 @@ def run_alone(options, etcd, folder):
         subprocess.Popen(["sh", "-c", "while :; do :; done"])
     plane = ControlPlane(kubeadm, folder, kubernetes=options.programs, etcd=etcd)
     scenario = Scenario(plane)
-    scenario.run(move_to=find_etcd(None) if options.move_from else None)
+    scenario.run(move_to=find_etcd(None) if options.move_from else None, only_failover=options.only_failover)
+    assert options.go or not scenario.figures["restarts_5xx"], f"restarts caused 5xx responses: {scenario.figures}"
     plane.stop_all()
     whose = f"{options.move_from} and etcdkit" if options.move_from else options.go or "etcdkit"
     setting = {"etcd": whose, "cores": len(os.sched_getaffinity(0)), "rivals": options.rivals}

@@ -12,11 +12,14 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.kubernetes.api import Journal, wait_for
 from tests.kubernetes.control_plane import sum_metric
 from tests.kubernetes.kubeadm import INITIAL_CLUSTER, NODES, run
+from tests.kubernetes.request_load import RequestLoad
 
 NAMESPACES, WORKERS, DEPLOYMENTS, REPLICAS, EVENTS = 8, 16, 8, 16, 300
 # Kind, count, and the least and most bytes of a value.
 OBJECTS = (("configmaps", 1000, 200, 6000), ("secrets", 24, 100_000, 700_000))
 EVENTS_PATH = "/api/v1/namespaces/default/events"
+# gRPC backs off while a member is down, so the API server does not use it again at once.
+RECONNECT_SECONDS = 3
 BUMP = 1_000_000_000
 
 
@@ -38,7 +41,7 @@ class Scenario:
         self._objects = []  # as the API server has acknowledged them
         self.figures = {}
 
-    def run(self, *, move_to=None):
+    def run(self, *, move_to=None, only_failover=False):
         """With `move_to`, the members change to those programs after the load, and back after the faults."""
         plane, first = self._plane, self._plane.etcd
         self._step("members and control plane are ready", self._start)
@@ -46,7 +49,11 @@ class Scenario:
         self._measure("load")
         if move_to:
             self._step("all members have moved over", self._move, move_to, False)
-        self._step("the leader was killed, and is back", self._kill_leader)
+        self._step("each member was restarted under load", self._restart_members)
+        self._step("the leader was killed under load, and is back", self._kill_leader)
+        if only_failover:
+            self._journal.close()
+            return
         self._step("the leader was replaced by a new member", self._replace_leader)
         self._step("a namespace is deleted, events have expired, history is compacted", self._clean_up)
         self._step("the members are defragmented, and have the same hash", self._defragment)
@@ -148,12 +155,23 @@ class Scenario:
             self._journal.check()
         self._check_hashes()
 
+    def _restart_members(self):
+        load = RequestLoad(self._api, "restarts")
+        for node in NODES:
+            self._restart(node, signal.SIGTERM)
+        self.figures.update(load.close())
+
     def _kill_leader(self):
-        leader = self._plane.find_leader()
-        self._plane.stop(leader.name)
+        load = RequestLoad(self._api, "kill")
+        self._restart(self._plane.find_leader(), signal.SIGKILL)
+        self.figures.update(load.close())
+
+    def _restart(self, node, by):
+        self._plane.stop(node.name, by)
         self._journal.check()
-        self._plane.start_members(leader)
+        self._plane.start_members(node)
         self._plane.wait_for_members()
+        time.sleep(RECONNECT_SECONDS)
 
     def _replace_leader(self):
         """Its disk is lost. The new member begins as a learner, as with `kubeadm join`."""
