@@ -94,7 +94,8 @@ crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 
 	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_crash.py
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, cut off, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
-	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_cluster_campaign.py
+	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \
+	tests/e2e/test_cluster_campaign.py tests/e2e/test_busy_catch_up.py
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), ours and the real etcd's
 	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
