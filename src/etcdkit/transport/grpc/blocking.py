@@ -11,7 +11,7 @@ Rules
   * It may have any number of streams and unary calls open: the call that waits reads the socket for all of them, and
     messages for the others queue in their streams (a full stream closes its window).
   * It connects with the first call, and again after the connection was lost; calls in flight then fail with
-    UNAVAILABLE.
+    UNAVAILABLE. After a GOAWAY they go on, until a new call replaces the connection.
   * The addresses of a name are tried side by side (`race`).
   * With `keepalive`, a call that waits pings the server, and a server that does not answer counts as lost.
   * Must not import asyncio, uvloop or anything that does.

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from math import ceil
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import (
@@ -117,13 +118,13 @@ def with_timeout(metadata: Metadata, timeout_seconds: float | None) -> Metadata:
 
 
 def encode_timeout(seconds: float) -> bytes:
-    """Return the grpc-timeout in the finest unit that fits eight digits, rounded up."""
+    """Return the grpc-timeout in at most eight digits, rounded up."""
     if seconds <= 0:
         return b"0n"
-    for unit, per_second in ((b"n", 10**9), (b"u", 10**6), (b"m", 10**3)):
-        amount = -int(-seconds * per_second // 1)
-        if amount < 10**8:
-            return b"%d%s" % (amount, unit)
+    # In milliseconds, most calls send the same value, which header compression replaces by one byte.
+    milliseconds = ceil(seconds * 1000)
+    if milliseconds < 10**8:
+        return b"%dm" % milliseconds
     return b"%dS" % min(int(seconds) + 1, 10**8 - 1)
 
 

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final
 from h2 import events
 from h2.errors import ErrorCodes
 from h2.exceptions import ProtocolError
-from hpack import NeverIndexedHeaderTuple
 
 from etcdkit.transport.http2.client import CONNECTION_LOST
 from etcdkit.transport.http2.pure.connection import Connection
@@ -66,16 +65,12 @@ class Session:
     ) -> Stream:
         if not self.alive or self.draining or self._next_id > Connection.HIGHEST_ALLOWED_STREAM_ID:
             raise ConnectionError("the connection takes no new calls")
-        headers = [(b":path", path), *self.endpoint.base_headers]
-        for field in metadata:
-            # Each timeout is different, and would push the other fields out of the compression table.
-            headers.append(NeverIndexedHeaderTuple(*field) if field[0] == b"grpc-timeout" else field)
         call = Stream(self, self._next_id, handler, is_unary=message is not None, deadline=deadline)
         self._next_id += 2
         if message is not None:
             call.write(message)
             call.finish()
-        self._waiting[call] = headers
+        self._waiting[call] = [(b":path", path), *self.endpoint.base_headers, *metadata]
         if deadline:
             self.endpoint.watch_deadlines()
         self._schedule_flush()
@@ -181,7 +176,7 @@ class Session:
             if self.alive and not self._connection.streams[call.id].closed:
                 self._connection.reset_stream(call.id, ErrorCodes.CANCEL)
             self.end_call(call, error)
-        self._schedule_flush()
+            self._schedule_flush()
 
     def end_call(self, call: Stream, error: int) -> None:
         self._waiting.pop(call, None)
