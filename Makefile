@@ -13,12 +13,12 @@ NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
 # Between them they use every library that the product depends on.
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
 	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
-	embed/test_self_signed.py embed/settings/test_config_file.py) \
+	embed/test_self_signed.py embed/settings/test_config_file.py transport/test_http2_client.py) \
 	$(addprefix tests/compat/test_, ops_real.py slow_log_real.py gateway_streams_real.py::test_web_sockets)
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-all browser scenarios sim crash campaign client-campaign backup-model rescue-model damage attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash campaign client-campaign backup-model rescue-model damage attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -74,6 +74,9 @@ test-lowest: dev      ## the tests that use libraries, with the lowest version o
 test-newest: dev      ## the unit tests on the newest Python on the PATH or in pyenv, if it is newer than that of .venv
 	if .venv/bin/python tools/environment.py newest; then build/env-newest/bin/python $(PYTEST) $(NEWEST_TESTS) $(ARGS); \
 	else [ $$? = 3 ]; fi
+
+test-windows: dev     ## the client and etcdctl on a Windows Python under wine; needs micromamba
+	@tools/test_windows.sh
 
 test-all:             ## test, then test-rest
 	$(MAKE) test
@@ -144,7 +147,7 @@ docs:                 ## the documentation site, into build/site
 screenshots: dev      ## take the pictures in docs/dashboard again: 2 minutes
 	.venv/bin/python -m tests.screenshots
 
-wheels:               ## the sources and a wheel for each Python from 3.11 on that is at hand, into dist: minutes for each
+wheels:               ## the sources, a portable wheel, and a compiled one for each Python at hand, into dist: minutes for each
 	@tools/build_wheels.sh
 
 wheel-test: dev       ## install the wheels in dist where nothing else is, and run them

@@ -27,7 +27,7 @@ jobs:
           ARCHFLAGS: -arch arm64
         run: |
           python -m venv .venv
-          CPATH="$(brew --prefix)/include" LIBRARY_PATH="$(brew --prefix)/lib" .venv/bin/pip install '.[test]'
+          .venv/bin/pip install '.[test]'
       - run: >-
           .venv/bin/python -m pytest tests/unit/base/test_system.py
           tests/unit/testing/test_{cluster,member,process,server}.py
