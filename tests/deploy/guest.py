@@ -24,12 +24,11 @@ while read -r script; do
 done
 """,
     "etc/systemd/system/agent.service": "[Unit]\nAfter=dbus.service\n[Service]\nExecStart=/bin/bash /agent.sh\n",
-    "etc/systemd/system.conf.d/slow.conf": "[Manager]\nDefaultTimeoutStartSec=10min\nDefaultDeviceTimeoutSec=10min\n",
     "etc/hostname": "guest\n",
     "etc/hosts": "127.0.0.1 localhost guest\n",
 }
 KERNEL_FLAGS = (
-    "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off "
+    "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off cryptomgr.notests "
     "systemd.wants=agent.service systemd.journald.forward_to_console=1 "
     "systemd.mask=getty.target systemd.mask=timers.target systemd.mask=e2scrub_reap.service"
 )
@@ -58,6 +57,10 @@ class Guest:
         assert status.decode() == str(code), f"{script}\n{output}"
         return output
 
+    def wait_until(self, condition):
+        """Wait for a command to succeed, for two minutes of the guest's time."""
+        self.run(f"for _ in $(seq 120); do if {condition}; then exit 0; fi; sleep 1; done; exit 1")
+
     def power_off(self):
         """Return the log of the shutdown."""
         start = self._console.stat().st_size
@@ -76,6 +79,8 @@ def booted(folder, console):
     """Boot from the disks in a folder, which do not change."""
     command = ["qemu-system-x86_64", "-m", "2G", "-nodefaults", "-display", "none", "-no-reboot", "-snapshot"]
     command += ["-kernel", "vmlinuz", "-append", KERNEL_FLAGS, "-serial", f"file:{console}", "-serial", "stdio"]
+    # The guest's clock counts instructions, so its timeouts do not expire because the host is slow or busy.
+    command += ["-icount", "shift=0"]
     command += ["-device", "nvme,serial=disks"]
     for disk in ("root", "data"):
         command += ["-drive", f"file={disk}.img,format=raw,if=none,id={disk}", "-device", f"nvme-ns,drive={disk}"]

@@ -11,7 +11,6 @@ import pytest
 from tests.deploy.guest import booted, make_disks
 from tests.deploy.host import QUICK_BUILD, provide, run
 from tests.e2e.page_blocks import shell_blocks
-from tests.patience import wait_until
 from tests.reference import REPOSITORY
 
 PAGE = "docs/systemd.md"
@@ -75,18 +74,13 @@ def ctl(guest, arguments):
     return guest.run(f"set -a; . /etc/etcd/backup.conf; /opt/etcdkit/bin/etcdctl {arguments}")
 
 
-def wait_for(guest, condition):
-    script = f"if {condition}; then echo met; fi"
-    wait_until(lambda: guest.run(script).endswith("met"), condition, pause_seconds=3)
-
-
 def write_fstab(guest, device, mount_point, options="defaults"):
     guest.run(f"echo '{device} {mount_point} ext4 {options}' >/etc/fstab; systemctl daemon-reload")
 
 
 def expect_refusal(guest, place):
     guest.run("systemctl start etcd", code=1)
-    wait_for(guest, f"journalctl --output cat | grep 'refusing to start empty.* found {place}\\. '")
+    guest.wait_until(f"journalctl --output cat | grep 'refusing to start empty.* found {place}\\. '")
     guest.run("test ! -e /var/lib/etcd/default.etcd")
 
 
@@ -104,16 +98,16 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     guest.run("test -s /var/log/etcd/audit.log")
 
     guest.run("systemctl kill --signal=KILL etcd")
-    wait_for(guest, "systemctl show --property=NRestarts etcd | grep =1 && systemctl is-active etcd")
+    guest.wait_until("systemctl show --property=NRestarts etcd | grep =1 && systemctl is-active etcd")
     assert ctl(guest, "get key") == "key\nsaved"
 
     guest.run(INSTALL_BACKUPS + "chown etcd-backup /etc/etcd/backup.key; date --set '7 hours'")
-    wait_for(guest, "test -e /var/lib/etcd-backup/etcd_backup.prom")
+    guest.wait_until("test -e /var/lib/etcd-backup/etcd_backup.prom")
     metrics = guest.run("setpriv --reuid=nobody cat /var/lib/etcd-backup/etcd_backup.prom")
     assert "etcd_backup_last_attempt_successful 1" in metrics
 
     guest.run("systemctl disable --now etcd-backup.timer; systemctl enable --now etcd-archive")
-    wait_for(guest, "test -s /var/lib/etcd-archive/times.journal")
+    guest.wait_until("test -s /var/lib/etcd-archive/times.journal")
     ctl(guest, "put key later")
     guest.run("systemctl stop etcd etcd-archive")
     assert guest.run("systemctl --failed --no-legend") == ""
@@ -124,7 +118,7 @@ def test_install_crash_backup_restore_and_shutdown(guest):
 
     # In the old folder, the archiver would wait ten minutes before it saves the restored cluster.
     guest.run("rm -r /var/lib/etcd-archive; systemctl start etcd-archive")
-    wait_for(guest, "test -s /var/lib/etcd-archive/times.journal")
+    guest.wait_until("test -s /var/lib/etcd-archive/times.journal")
     guest.run("systemctl start --no-block etcd-backup")
     log = guest.power_off()
     assert log.index("Snapshot saved at /var/lib/etcd-archive") < log.index("Stopping etcd.service")
