@@ -25,10 +25,10 @@ class LoadHooks(ClientHooks):
     def __init__(self, over: asyncio.Future[None]) -> None:
         self._over = over
 
-    def failed(self, call: Stream, error: Exception) -> None:
+    def failed(self, call: object, error: Exception) -> None:
         fail(self._over, error)
 
-    def lost(self, session: Session, error: BaseException | None) -> None:
+    def lost(self, session: object, error: BaseException | None) -> None:
         fail(self._over, BenchError(f"a connection was lost: {error}"))
 
 
