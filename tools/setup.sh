@@ -28,10 +28,10 @@ if command -v "$python" >/dev/null; then
 else
   need "python3 python3-venv python3-dev"
 fi
-# Only some tests need these.
+# Only some tests and benchmarks need these.
 optional=
 if [ "$want" = dev ]; then
-  for pair in h2load:nghttp2-client curl:curl openssl:openssl ip:iproute2 unshare:util-linux lsof:lsof ps:procps; do
+  for pair in h2load:nghttp2-client curl:curl openssl:openssl ip:iproute2 unshare:util-linux lsof:lsof ps:procps strace:strace; do
     command -v "${pair%:*}" >/dev/null || optional="$optional ${pair#*:}"
   done
 fi
