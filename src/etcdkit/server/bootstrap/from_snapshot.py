@@ -49,10 +49,6 @@ from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 
 FIRST_TERM: Final = 1
-# A bbolt file has whole pages, so the file's size shows whether a SHA-256 was appended.
-SECTOR_BYTES: Final = 512
-DIGEST_BYTES: Final = 32
-HASH_CHUNK_BYTES: Final = 1024 * 1024
 
 
 class ArchiveRefused(Exception):

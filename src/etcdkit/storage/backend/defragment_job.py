@@ -1,11 +1,12 @@
 """Defragmentation while the member serves requests: a compact copy becomes the next store version.
 
-    waiting -> committing -> copying (worker thread) -> verifying -> moving the pointer (worker thread) -> done
+    waiting -> committing -> verifying -> copying (worker) -> verifying the copy -> moving the pointer (worker) -> done
 
 During the copy, writes go into the live buffer and reads use the old version. Both versions hold the same committed
 content when the pointer moves, so after a crash at any moment one complete version is current.
 
-LMDB copies pages, with any damage in them. So the copy is verified, in slices on the loop thread (see commit.py).
+LMDB's copy trusts every page, so the store is verified before it. The copy is verified, too, because it replaces the
+store. Both run in slices on the loop thread (see commit.py).
 """
 
 from __future__ import annotations
@@ -15,7 +16,6 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final, Protocol
 
-from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs import Host, JobError
@@ -67,8 +67,8 @@ class DefragmentJob:
                 self._stage = _COMMITTING
         elif self._stage == _COMMITTING:
             if not self._host.is_committing():
-                self._worker.submit(_copy_of(self._store, self._host.version, self._map_size))
-                self._stage = _COPYING
+                self._verifying = verify_version(self._host.version)
+                self._stage = _VERIFYING
         elif self._stage == _VERIFYING:
             self._verify_slice()
         elif self._worker.is_done():
@@ -116,7 +116,10 @@ class DefragmentJob:
                 self._store.remove(new.path)
             self._end(f"defragmentation: {error}")
             return
-        assert new is not None
+        if new is None:
+            self._worker.submit(_copy_of(self._store, self._host.version, self._map_size))
+            self._stage = _COPYING
+            return
         self._worker.submit(
             lambda: self._store.finish_version(new.path, origin="defragmentation", has_checksums=new.has_checksums)
         )
@@ -126,12 +129,10 @@ class DefragmentJob:
         if self._stage == _COPYING:
             try:
                 self._new = new = self._worker.take_result()
-                self._verifying = verify_copy(self._host.version, new)
             except StorageError as error:
-                if is_no_space(error):
-                    self._end(f"defragmentation: {error}")
-                    return
-                self._verifying = _find_cause(self._host.version, error)
+                self._end(f"defragmentation: {error}")
+                return
+            self._verifying = verify_copy(self._host.version, new)
             self._stage = _VERIFYING
             return
         assert self._new is not None
@@ -155,23 +156,19 @@ class DefragmentJob:
         self._host.release_commits(self)
 
 
+def verify_version(version: StoreVersion) -> Generator[bool, None, None]:
+    """Yield True after each slice. Raise StoreDamaged."""
+    with closing(BackendReader(version)) as reader:
+        yield from reader.verify_steps()
+
+
 def verify_copy(old: StoreVersion, new: StoreVersion) -> Generator[bool, None, None]:
-    """Yield True after each slice. Raise StoreDamaged if `old` is damaged, StorageError if only its copy is."""
+    """Yield True after each slice. Raise StorageError if `new` differs from `old`, which is verified."""
     new.expected_totals = old.expected_totals[:]
     try:
-        with closing(BackendReader(new)) as reader:
-            yield from reader.verify_steps()
+        yield from verify_version(new)
     except StoreDamaged as error:
-        yield from _find_cause(old, error)
-
-
-def _find_cause(old: StoreVersion, failure: StorageError) -> Generator[bool, None, None]:
-    """A copy has failed. Verify the original, and raise its damage, or else that failure."""
-    with closing(BackendReader(old)) as reader:
-        yield from reader.verify_steps()
-    if isinstance(failure, StoreDamaged):
-        raise StorageError(f"the records of {old.path} are intact, but their copy is not: {failure.what}") from failure
-    raise failure
+        raise StorageError(f"the records of {old.path} are intact, but their copy is not: {error.what}") from error
 
 
 def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[], StoreVersion]:

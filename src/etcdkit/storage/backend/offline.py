@@ -91,6 +91,8 @@ def defragment_store(directory: Path, on_begin: Callable[[StoreSize], None]) -> 
         old = StoreVersion(current, readonly=True, has_checksums=expects_checksums(directory))
         try:
             on_begin(_size_of(old))
+            with closing(BackendReader(old)) as reader:
+                reader.verify()
             new = store.copy_version(old)
             size = _verify_copy(store, old, new)
         except (lmdb.Error, OSError) as error:
