@@ -34,6 +34,7 @@ LIMITED_SECONDS_MAX: Final = 600.0
 # In addition to the time for which the member holds a refusal back.
 LIMITED_PAUSE_SECONDS: Final = 0.1
 PAUSE_SECONDS: Final = 0.025
+ELECTION_BACKOFF_MAX: Final = 8  # the pause grows by up to this factor: waiting writes must not slow an election down
 PAUSE_JITTER_FRACTION: Final = 0.10
 # The pauses between attempts to connect. gRPC's grow to two minutes, which is too long for who holds a lease.
 RECONNECT_SECONDS_FIRST: Final = 1.0
@@ -81,7 +82,8 @@ class Attempts:
         left = inf if self.deadline is None else self.deadline - now
         if kind is Failure.NO_LEADER and self.needs_leader:
             self._leaderless += 1
-            pause = _pause_seconds(self._leaderless, self.endpoints, chance)
+            backoff = min(self._leaderless / self.endpoints, ELECTION_BACKOFF_MAX)
+            pause = backoff * _pause_seconds(self._leaderless, self.endpoints, chance)
             # An attempt that ran into the deadline would make the outcome unknown.
             return pause if left > pause + SAME_DEADLINE_SECONDS else timeout_error(error.reason or error.text)
         self.failures += 1
@@ -96,9 +98,9 @@ class Attempts:
             return WATCH_PAUSE_SECONDS
         if self._use != KEEP_ALIVE:
             return _pause_seconds(self.failures, self.endpoints, chance)
-        if left <= PAUSE_SECONDS:
+        if left <= SAME_DEADLINE_SECONDS:
             return timeout_error(error.reason or error.text)
-        return 0.0 if kind in (Failure.TIMED_OUT, *NEEDS_LOGIN) else min(KEEP_ALIVE_PAUSE_SECONDS, left / 10)
+        return 0.0 if kind in (Failure.TIMED_OUT, *NEEDS_LOGIN) else min(KEEP_ALIVE_PAUSE_SECONDS, left / 2)
 
     def _has_budget(self, kind: Failure, seconds_left: float) -> bool:
         if kind is Failure.STALE_TOKEN:

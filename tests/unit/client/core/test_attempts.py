@@ -79,9 +79,10 @@ def test_one_attempt_with_an_unknown_outcome_counts_for_all(first, is_unsent):
 
 
 def test_a_write_waits_for_a_leader_until_just_before_its_deadline():
-    attempts, now = budget(WRITE, deadline=30), 0
+    attempts, now, retries = budget(WRITE, deadline=30), 0, 0
     attempts.needs_leader = True
     while not isinstance(outcome := attempts.after(etcd.NoLeader(), now), EtcdError):
         now += outcome
-    assert 29.8 < now < 29.95
+        retries += 1
+    assert 29.6 < now < 29.95 and 100 < retries < 400
     assert (outcome.code, outcome.reason, attempts.is_unsent) == (etcd.DEADLINE_EXCEEDED, etcd.NoLeader.text, True)
