@@ -121,8 +121,13 @@ def reference_text() -> str:
         offered = sorted([name for name in public_names(package) if name not in EMBEDDED], key=reading_order)
         names = EMBEDDED if package == "etcdkit.embed" else offered
         shown = [name for name in names if not name.startswith(ERRORS) or name.endswith(".EtcdError")]
+        inherited = ", inherited_members: true" if package == "etcdkit.client.rpc" else ""
         if shown:
-            lines += [f"## {package}", "", *[f"::: {name}\n    options: {{heading_level: 3}}\n" for name in shown]]
+            lines += [
+                f"## {package}",
+                "",
+                *[f"::: {name}\n    options: {{heading_level: 3{inherited}}}\n" for name in shown],
+            ]
         if len(shown) < len(names):
             lines += ["### Errors of etcd", "", "All are subclasses of `EtcdError`.", "", *error_table(), ""]
     return "\n".join(lines)

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from time import monotonic
+from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.rotation import Rotation
 from etcdkit.transport.grpc.client_call import Address
 from etcdkit.transport.grpc.race import STAGGER_SECONDS
+
+# After "no leader". Otherwise that member, which is connected, would overtake each slow attempt to reach another one.
+LEADERLESS_STAGGER_SECONDS: Final = 2.0
 
 
 class Health:
@@ -32,6 +37,7 @@ class Health:
                 self.endpoints.append(endpoint)
         self._rotation = Rotation(len(self.endpoints))
         self._failing: set[int] = set()  # logged as failed, and not yet as back
+        self._lacks_leader = False  # the last call has failed for that reason
 
     def next(self) -> int:
         """Return the place whose turn it is. Raise InvalidEndpoint if there is none."""
@@ -45,12 +51,12 @@ class Health:
 
     def stagger_seconds(self, deadline: float | None) -> float:
         """Return the time between the starts of two attempts to connect: all must start well before the deadline."""
-        if deadline is None:
-            return STAGGER_SECONDS
-        return min(STAGGER_SECONDS, (deadline - monotonic()) / (len(self.endpoints) + 1))
+        seconds = LEADERLESS_STAGGER_SECONDS if self._lacks_leader else STAGGER_SECONDS
+        return seconds if deadline is None else min(seconds, (deadline - monotonic()) / (len(self.endpoints) + 1))
 
     def note_failure(self, at: int, error: EtcdError) -> None:
         self._rotation.note_failure(at, monotonic())
+        self._lacks_leader = classify(error) is Failure.NO_LEADER
         if at not in self._failing:
             self._failing.add(at)
             logger().warning("endpoint %s failed: %s", self.endpoints[at].shown, error.reason or error.text)
@@ -62,5 +68,6 @@ class Health:
             logger().info("endpoint %s is back", self.endpoints[at].shown)
 
     def note_success(self, at: int) -> None:
+        self._lacks_leader = False
         self._rotation.note_success(at)
         self.note_connected(at)

@@ -5,6 +5,7 @@ import inspect
 import logging
 import socket
 import threading
+import time
 
 import pytest
 
@@ -235,6 +236,21 @@ def test_a_write_goes_from_member_to_member_until_one_has_a_leader(run, member):
     cut_off, electing, reports = member(*[without_leader] * 99), member(*[without_leader] * 5), []
     run([cut_off, electing], put, report=lambda *failure: reports.append(failure))
     assert cut_off.requests > 0 and (electing.requests, reports) == (6, [])
+
+
+def test_a_member_without_a_leader_does_not_always_overtake_a_slow_connection(run, member, monkeypatch):
+    cut_off, far = member(*[without_leader] * 20), member()
+    look_up = socket.getaddrinfo
+
+    def slowly(host, *more, **named):
+        if host == "far.test":
+            time.sleep(0.3)
+        return look_up("127.0.0.1", *more, **named)
+
+    monkeypatch.setattr(socket, "getaddrinfo", slowly)
+    monkeypatch.setattr("etcdkit.client.rpc.health.STAGGER_SECONDS", 0.0)
+    run([cut_off, f"far.test:{far.listener.port}"], put)
+    assert far.requests == 1
 
 
 def test_a_write_that_finds_no_leader_was_not_sent(run, member, monkeypatch):
