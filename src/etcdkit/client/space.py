@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import warnings
-from typing import TYPE_CHECKING
 
 from etcdkit.client.rpc.request import ZERO_BYTE, key_range, prefix_end
 from etcdkit.client.values import Event, KeyValue
-
-if TYPE_CHECKING:
-    from etcdkit.pb import kv_pb2
+from etcdkit.pb import kv_pb2
 
 # Text is sent as UTF-8.
 Text = str | bytes

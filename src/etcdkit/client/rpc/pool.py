@@ -110,9 +110,7 @@ class Pool:
         return winner or error
 
     def pause(self, seconds: float, deadline: float | None = None) -> None:
-        until = time.monotonic() + seconds
-        if deadline is not None:
-            until = min(until, deadline)
+        until = min(time.monotonic() + seconds, inf if deadline is None else deadline)
         while not self._is_over and (remaining := until - time.monotonic()) > 0:
             time.sleep(min(remaining, NOTICE_SECONDS))
 
