@@ -267,6 +267,15 @@ def test_no_wrong_answer(tmp_path):
     assert TRIALS < 10 or outcomes["exit with advice"]
 
 
+def test_a_crash_inside_lmdb_leaves_advice(tmp_path):
+    with start(tmp_path) as member:
+        os.truncate(data_file(tmp_path), 0)
+        with suppress(NoAnswer):
+            call(member, "maintenance/hashkv")
+        assert member.process.wait(PATIENCE_SECONDS) == 2
+    assert f"SIGBUS. The usual cause is that {member.data_dir}/member/store/" in member.log_path.read_text()
+
+
 def test_a_damaged_leader_exits_and_the_others_go_on(tmp_path):
     with start_reference_cluster(
         tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="secret"

@@ -63,6 +63,7 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
         tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags, wait=False
     ) as member:
         assert read_state(member) == expected
+        assert json.loads((data_dir / "member/store/current").read_text())["schema"] == 2
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
             alice.kv.get(b"/leased")
         with connect(member) as root:

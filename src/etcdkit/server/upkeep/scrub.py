@@ -1,6 +1,6 @@
 """Reads the whole store once a day, slowly, to find damage in records that no client asks for.
 
-A start verifies everything, too, so it counts as the first scrub. Damage raises StorageError, which stops the member.
+A start verifies everything, too, so it counts as the first scrub. The backend stops the member if it finds damage.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ import asyncio
 from contextlib import closing
 from typing import Final
 
-from etcdkit.base.log import log_info
+from etcdkit.base.invariant import StorageError
+from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.environment import Environment
 from etcdkit.storage.backend.bucket_store import ServerBackend
@@ -38,10 +39,15 @@ class Scrub:
 
     async def _run(self) -> None:
         verified_bytes = 0
-        with closing(self._backend.start_scrub()) as steps:
-            for size in steps:
-                verified_bytes += size
-                await asyncio.sleep(size / BYTES_PER_SECOND)
-        self._is_running = False
+        try:
+            with closing(self._backend.start_scrub()) as steps:
+                for size in steps:
+                    verified_bytes += size
+                    await asyncio.sleep(size / BYTES_PER_SECOND)
+        except StorageError as error:  # not always damage: clients may have taken all read transactions
+            log_warn(self._environment.log, "failed to scrub the store", error=str(error))
+            return
+        finally:
+            self._is_running = False
         self.last_success_seconds = self._environment.wall_ns() / 1e9
         log_info(self._environment.log, "scrubbed the store; it is intact", bytes=verified_bytes)

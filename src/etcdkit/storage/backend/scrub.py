@@ -20,6 +20,7 @@ from etcdkit.storage.schema.buckets import Bucket
 
 # Their pages may have to come from the disk, while the event loop waits.
 STEP_RECORDS: Final = 250
+STEP_BLOCKS: Final = 200
 
 
 def scrub_steps(get_reader: Callable[[], BackendReader]) -> Generator[int, None, None]:
@@ -48,8 +49,11 @@ def _verify_totals(version: StoreVersion, bucket: Bucket) -> Generator[int, None
         try:
             block = verifier.read_block(bucket, b"")
             total.add(block)
+            count = 0
             while block.last is not None:
-                yield 0
+                count += 1
+                if count % STEP_BLOCKS == 0:
+                    yield 0
                 block = verifier.read_next_block(block)
                 total.add(block)
             verifier.verify_total(bucket, total)

@@ -1,5 +1,6 @@
 """The file changes under an open backend: each way to read it ends in StoreDamaged, and the backend stops."""
 
+import hashlib
 import struct
 from contextlib import closing, suppress
 
@@ -10,6 +11,7 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs import JobError
 from etcdkit.storage.backend.offline import defragment_store
+from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.exports import export_to_file
@@ -71,6 +73,15 @@ def test_a_read_fails_and_stops_the_backend_even_if_its_error_is_swallowed(backe
         READS[read](backend)
     with pytest.raises(StorageError, match="00000001/data.mdb is damaged: in the bucket key, .* etcdutl snapshot"):
         backend.poll(0.0)
+
+
+def test_a_received_snapshot_that_changed_on_the_disk_is_not_installed(backend, tmp_path):
+    path = export_to_file(backend, tmp_path / "0000000000000001.snap.db")
+    path.write_bytes(path.read_bytes() + hashlib.sha256(path.read_bytes()).digest())
+    import_bolt(path, tmp_path / "follower")
+    change_in_place(path, b"<300>", b"<301>")
+    with pytest.raises(StorageError, match="does not match its SHA-256"):
+        import_bolt(path, tmp_path / "follower")
 
 
 def test_an_outdated_record_is_not_served(backend):
