@@ -90,7 +90,7 @@ scenarios: dev        ## replay the raft scenario files below DIR (default: thos
 
 ### Long runs with faults
 
-sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 6 minutes) from FIRST on: docs/simulator.md
+sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 6 minutes) from FIRST on: docs/internals/simulator.md
 	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
@@ -136,7 +136,7 @@ round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 k
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
 	.venv/bin/python -m pytest tests/compat/test_round_trip_real.py tests/compat/test_point_in_time_real.py
 
-kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/kubernetes.md
+kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
 
 ### To publish

@@ -54,49 +54,51 @@ not_in_nav: |
   /repository/**
 
 nav:
-  - Start:
+  - Get started:
       - index.md
-      - getting-started.md
-      - secure-cluster.md
-      - limits.md
-      - compatibility.md
-      - benchmarks.md
-  - Program:
-      - python.md
-      - testing.md
-      - embedding.md
-      - admin.md
-      - v2-api.md
+      - Overview: repository/README.md
+      - start/getting-started.md
+      - start/secure-cluster.md
+      - start/limits.md
+      - start/compatibility.md
+      - start/benchmarks.md
+  - Develop:
+      - develop/python.md
+      - develop/testing.md
+      - develop/embedding.md
+      - develop/admin.md
+      - develop/v2-api.md
       - Examples: repository/examples/README.md
-  - Operate:
-      - cluster.md
-      - failover.md
-      - discovery.md
-      - systemd.md
-      - kubernetes.md
-      - security.md
-      - tls.md
-      - authentication.md
-      - backup.md
-      - monitoring.md
-      - traffic.md
-      - dashboard.md
-      - proxies.md
-      - troubleshooting.md
-      - recovery.md
-      - upgrading.md
+  - Deploy:
+      - deploy/systemd.md
+      - deploy/kubernetes.md
+      - deploy/discovery.md
+      - deploy/proxies.md
+      - deploy/security.md
+      - deploy/tls.md
+      - deploy/authentication.md
       - Units, alerts, container: repository/contrib/README.md
+  - Operate:
+      - operate/cluster.md
+      - operate/failover.md
+      - operate/upgrading.md
+      - operate/backup.md
+      - operate/recovery.md
+      - operate/monitoring.md
+      - operate/traffic.md
+      - operate/dashboard.md
+      - operate/troubleshooting.md
   - Reference:
-      - flags.md
-      - metrics.md
-      - cli.md
-      - data-directory.md
+      - reference/flags.md
+      - reference/metrics.md
+      - reference/cli.md
+      - reference/data-directory.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md
-  - Inside:
-      - architecture.md
-      - design.md
-      - simulator.md
-      - dependencies.md
+  - Internals:
+      - internals/architecture.md
+      - internals/design.md
+      - internals/simulator.md
+      - internals/dependencies.md
       - Contributing: repository/CONTRIBUTING.md
       - Security policy: repository/SECURITY.md

@@ -5,7 +5,7 @@
 
 On Windows, and without a compiler or libnghttp2, pip builds neither: the result is the client and etcdctl, on h2.
 ETCDKIT_NO_EXTENSIONS=1 forces that. tools/setup.sh sets it, and compiles in a step of its own, which keeps its results.
-ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/design.md.
+ETCDPY_PURE is another name for ETCDKIT_PURE. Why, and what it brings: docs/internals/design.md.
 """
 
 import os

@@ -13,5 +13,5 @@
     clients     the load clients, each in its own process, and the empty server that measures their limit
     paired      a command of its own: a small difference between two builds, or the cost of a flag
 
-How to read the results, and what they do not show: docs/benchmarks.md.
+How to read the results, and what they do not show: docs/start/benchmarks.md.
 """

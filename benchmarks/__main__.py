@@ -1,4 +1,4 @@
-"""The command line of the benchmark, `python -m benchmarks` or `make bench`; the results: docs/benchmarks.md."""
+"""The command line of the benchmark, `python -m benchmarks` or `make bench`; the results: docs/start/benchmarks.md."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from benchmarks.runner import Run, run_all
 from benchmarks.scenario import Workbench
 
 ROUNDS_DEFAULT: Final = 5
-DOCUMENT: Final = REPOSITORY / "docs/benchmarks.md"
+DOCUMENT: Final = REPOSITORY / "docs/start/benchmarks.md"
 CHART: Final = REPOSITORY / "docs/benchmarks/headline.svg"
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
@@ -89,7 +89,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(
-        "--write", action="store_true", help="measure the rows of docs/benchmarks.md, and put them there"
+        "--write", action="store_true", help="measure the rows of docs/start/benchmarks.md, and put them there"
     )
     parser.add_argument(
         "--reference", metavar="PATH", help="the `etcd` to compare with; default: 3.7.4 if built, else 3.5.1"

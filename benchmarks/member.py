@@ -35,7 +35,7 @@ ENABLE_V2: Final = "--enable-v2"
 OUR_FLAGS_VARIABLE: Final = "ETCDKIT_BENCH_FLAGS"
 # The program that --reference names. It goes before the folder in ETCDKIT_REFERENCE_BIN.
 REFERENCE_VARIABLE: Final = "ETCDKIT_BENCH_REFERENCE"
-# etcd needs about four seconds for a million keys on the machine of docs/benchmarks.md.
+# etcd needs about four seconds for a million keys on the machine of docs/start/benchmarks.md.
 START_SECONDS_MAX: Final = 120.0
 # The pause between two requests to /health, and so the precision of the start time.
 HEALTH_PAUSE_SECONDS: Final = 0.005

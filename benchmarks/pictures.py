@@ -1,4 +1,4 @@
-"""Which results the chart of docs/benchmarks.md shows."""
+"""Which results the chart of docs/start/benchmarks.md shows."""
 
 from __future__ import annotations
 

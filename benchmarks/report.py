@@ -1,4 +1,4 @@
-"""The table of results, for the terminal and for docs/benchmarks.md."""
+"""The table of results, for the terminal and for docs/start/benchmarks.md."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from benchmarks.catalogue import matches
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 
-# The groups of rows that docs/benchmarks.md shows. --write replaces the text between their marks, and nothing else.
+# The groups of rows that docs/start/benchmarks.md shows. --write replaces only the text between their marks.
 GROUPS: Final = ("real", "busy")
 # One member, so that all CPU time is that of one process.
 CORE_ROWS: Final = {"put-100x10": "writes", "range-linearizable": "linearizable reads"}
@@ -169,7 +169,7 @@ def cores_table(run: Run) -> str:
 
 
 def documents(run: Run, about: list[str]) -> list[str]:
-    """Return the generated parts of docs/benchmarks.md. Targets and remarks on the run stay in the terminal."""
+    """Return the generated parts of docs/start/benchmarks.md. Targets and remarks on the run stay in the terminal."""
     facts = ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2))
     real, busy = (
         markdown(table(dataclasses.replace(run, results=[one for one in run.results if matches(one.row, group)])))
@@ -184,7 +184,7 @@ def documents(run: Run, about: list[str]) -> list[str]:
 
 
 def failover_document(run: Run) -> str:
-    """Return the failover table of docs/benchmarks.md, which comes from a run of its own."""
+    """Return the failover table of docs/start/benchmarks.md, which comes from a run of its own."""
     lines = [
         f"The longest put in ms: the median and the range of {run.rounds} rounds. Failed puts are summed over all.",
         "",

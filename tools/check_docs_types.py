@@ -40,7 +40,7 @@ def docstring_code(half: str) -> str:
 
 
 def main() -> int:
-    pages = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md"))]
+    pages = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
     programs = {
         f"{page.stem.replace('-', '_')}_md": page_code(page) for page in pages if BLOCK.search(page.read_text())
     }

@@ -1,4 +1,4 @@
-"""Generates docs/flags.md from the table of flags.
+"""Generates docs/reference/flags.md from the table of flags.
 
 python tools/generate_flags_doc.py            write it
 python tools/generate_flags_doc.py --check    exit 1 if the committed page differs from the table
@@ -17,7 +17,7 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import GATES
 from etcdkit.embed.settings.flag_table import FLAGS, ServerFlag
 
-PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "flags.md"
+PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "reference" / "flags.md"
 
 INTRODUCTION: Final = """# Flags of `etcd`
 

@@ -1,4 +1,4 @@
-"""Generates docs/metrics.md from the table of metrics.
+"""Generates docs/reference/metrics.md from the table of metrics.
 
 python tools/generate_metrics_doc.py            write it
 python tools/generate_metrics_doc.py --check    exit 1 if the committed page differs from the table
@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 from etcdkit.server.metrics.families import FAMILIES, Family
 
-PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "metrics.md"
+PAGE: Final = Path(__file__).resolve().parent.parent / "docs" / "reference" / "metrics.md"
 
 INTRODUCTION: Final = """# Metrics
 
@@ -23,7 +23,7 @@ Made by `tools/generate_metrics_doc.py` from `src/etcdkit/server/metrics/familie
 `/metrics` of the client port, and of `--listen-metrics-urls`, shows the names of etcd 3.5 with its kinds and labels, so
 that dashboards and alerts made for etcd work unchanged; some of our own making are in `contrib/`. A family with labels
 appears once it has something to show. `grpc_server_handling_seconds` needs `--metrics=extensive`. Families marked
-"From 3.6 on" or "From 3.7 on" need a member that [behaves as](compatibility.md#versions) that version.
+"From 3.6 on" or "From 3.7 on" need a member that [behaves as](../start/compatibility.md#versions) that version.
 """
 
 ABSENT: Final = """

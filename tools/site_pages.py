@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from mkdocs.structure.pages import Page
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
-FIRST_PAGE: Final = "README.md"
 OTHERS: Final = "repository/"
 LINK: Final = re.compile(r"(\]\()([^)#\s]+)((?:#[^)\s]*)?\))")
 LANGUAGES: Final = {".py": "python", ".sh": "bash", ".yml": "yaml", ".json": "json", ".service": "ini", ".timer": "ini"}
@@ -55,7 +54,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     from mkdocs.structure.files import File
 
     own = [f"docs/{file.src_uri}" for file in files.documentation_pages()]
-    waiting, known = [FIRST_PAGE, *own], {FIRST_PAGE, *own}
+    waiting, known = list(own), set(own)
     while waiting:
         path = waiting.pop()
         if path not in own and not path.endswith(IMAGES):
@@ -73,7 +72,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
     """Let links lead to the pages of the site."""
     uri = page.file.src_uri
-    path = FIRST_PAGE if uri == "index.md" else uri.removeprefix(OTHERS) if uri.startswith(OTHERS) else f"docs/{uri}"
+    path = uri.removeprefix(OTHERS) if uri.startswith(OTHERS) else f"docs/{uri}"
 
     def replace(link: re.Match[str]) -> str:
         target = resolve(path, link[2])
@@ -92,8 +91,6 @@ def resolve(path: str, target: str) -> str:
 
 def uri_of(path: str) -> str:
     """Return where the site has a file or folder of the repository."""
-    if path == FIRST_PAGE:
-        return "index.md"
     if (REPOSITORY / path).is_dir():
         path += "/index.md"
     elif not path.endswith((".md", *IMAGES)):

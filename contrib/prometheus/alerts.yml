@@ -1,4 +1,4 @@
-# Alerts for members of etcdkit; they fit etcd's as well. What the metrics mean: docs/metrics.md.
+# Alerts for members of etcdkit; they fit etcd's as well. What the metrics mean: docs/reference/metrics.md.
 groups:
   - name: etcdkit
     rules:

@@ -32,7 +32,7 @@ def test_the_unit_allows_a_long_start_and_the_audit_log_of_the_manual():
     service = read_unit()
 
     assert service["TimeoutStartSec"] == "infinity"
-    assert f"--audit-log /var/log/{service['LogsDirectory']}/" in (REPOSITORY / "docs/traffic.md").read_text()
+    assert f"--audit-log /var/log/{service['LogsDirectory']}/" in (REPOSITORY / "docs/operate/traffic.md").read_text()
 
 
 def test_what_the_unit_starts_tells_when_it_serves(tmp_path: Path) -> None:

@@ -1,7 +1,7 @@
 """The wheel, in a new virtual environment where no compiler, no header and no libnghttp2 is.
 
 The sample project runs there: first with the client alone, on the real etcd; then with the extra `server`, on our own.
-An installation from a git URL without a compiler runs the code of docs/python.md.
+An installation from a git URL without a compiler runs the code of docs/develop/python.md.
 
 By default there is one wheel, for the running Python and without what mypyc compiles, which takes minutes.
 `make wheels wheel-test` tests the real ones, of all Pythons at hand: ETCDKIT_WHEELS names their folder.
@@ -130,7 +130,7 @@ def without_compiler(tmp_path_factory):
 @pytest.mark.needs("git")
 @pytest.mark.parametrize("program", ["ours", "3.7.4"])
 def test_without_a_compiler_the_client_and_etcdctl_work(without_compiler, program, tmp_path):
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/python.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/develop/python.md").read_text(), re.DOTALL)
     tools = "from etcdkit.admin import defragment, diagnose, usage"
     with EtcdServer(executable="" if program == "ours" else str(go_etcd(program) / "etcd")) as server:
         variables = {"ETCDCTL_ENDPOINTS": server.endpoint}

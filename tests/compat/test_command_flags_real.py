@@ -65,7 +65,7 @@ def test_the_tools(version, name, table):
 def test_the_proxies(version, name, flags):
     text = read_help(go_etcd(version) / "etcd", name, "start", "--help")
 
-    assert set(compare_flags(text, flags)) - {"--dial-keepalive-time="} == set()  # on purpose: docs/proxies.md
+    assert set(compare_flags(text, flags)) - {"--dial-keepalive-time="} == set()  # on purpose: docs/deploy/proxies.md
 
 
 @pytest.mark.parametrize("version", GO_VERSIONS)

@@ -1,4 +1,4 @@
-"""A member of ours as discovery service: three members, real or ours, follow docs/discovery.md and are a cluster."""
+"""A member of ours as discovery service: three members, real or ours, follow docs/deploy/discovery.md."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
 
 def make_token(service: RunningEtcd, chapter: str) -> tuple[list[str], str]:
     """Follow a chapter of the page; return the flags for members, and the command that shows who has registered."""
-    page = (REPOSITORY / "docs/discovery.md").read_text().replace(SERVICE, service.client_url)
+    page = (REPOSITORY / "docs/deploy/discovery.md").read_text().replace(SERVICE, service.client_url)
     make, start, look = re.findall(r"```sh\n(.*?)```", page.split(f"\n## {chapter}\n")[1], re.DOTALL)[:3]
     flags = " ".join(f"{name}={value}" for name, value in re.findall(r"(--discovery\S*) (\S+)", start))
     token, *flags_and_look = run(f"{make}\necho; echo $TOKEN {flags}").splitlines()[-1].split(" ")

@@ -250,7 +250,7 @@ def test_help_names_every_flag_that_the_real_one_names(tmp_path: Path) -> None:
 
     assert (real.returncode, ours.returncode) == (0, 0)
     assert ours.stderr.startswith("Usage:\n") and real.stderr.startswith("Usage:\n")
-    wanted = _flags_with_defaults(real.stdout) | {"--enable-v2": "true"}  # docs/v2-api.md
+    wanted = _flags_with_defaults(real.stdout) | {"--enable-v2": "true"}  # docs/develop/v2-api.md
     assert wanted.items() <= _flags_with_defaults(ours.stdout).items()
 
 

@@ -374,12 +374,12 @@ def test_errors_name_the_endpoint_and_the_cause() -> None:
 def test_the_page_about_the_client_runs_as_it_stands(
     server: RunningEtcd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs" / "python.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs" / "develop" / "python.md").read_text(), re.DOTALL)
     assert len(blocks) >= 11
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", server.endpoint)
     monkeypatch.chdir(tmp_path)
     names: dict[str, Any] = {}
     for block in blocks:
-        exec(compile(block, "docs/python.md", "exec"), names)
+        exec(compile(block, "docs/develop/python.md", "exec"), names)
     names["client"].close()
     assert (tmp_path / "backup.db").stat().st_size > 0

@@ -1,4 +1,4 @@
-"""Follows "Off-site backups" of docs/backup.md with rclone and MinIO, which reach only loopback."""
+"""Follows "Off-site backups" of docs/operate/backup.md with rclone and MinIO, which reach only loopback."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.e2e.page_blocks import shell_blocks
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 
-DEFINE_REMOTES, SAVE, RESTORE = shell_blocks("docs/backup.md", "Off-site backups")
+DEFINE_REMOTES, SAVE, RESTORE = shell_blocks("docs/operate/backup.md", "Off-site backups")
 VARIABLES = {
     "S3_URL": "http://127.0.0.1:9000",
     "S3_KEY": "dummy",

@@ -1,4 +1,4 @@
-"""Follows docs/systemd.md under a real systemd. Each test boots a new guest."""
+"""Follows docs/deploy/systemd.md under a real systemd. Each test boots a new guest."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.deploy.host import QUICK_BUILD, provide, run
 from tests.e2e.page_blocks import shell_blocks
 from tests.reference import REPOSITORY
 
-PAGE = "docs/systemd.md"
+PAGE = "docs/deploy/systemd.md"
 INSTALL_WHEEL, INSTALL_UNIT = shell_blocks(PAGE, "Install")
 (INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
 (RESTORE,) = shell_blocks(PAGE, "Restore")

@@ -14,18 +14,18 @@ SHOWN: Final = {"text", "ini", "json", "yaml", "promql"}
 
 # Which test runs the blocks of a language in a page, or in one of its chapters.
 ELSEWHERE: Final = {
-    "console docs/getting-started.md": "e2e/test_readme.py",
-    "console docs/cluster.md": "e2e/test_readme.py",
-    "console docs/authentication.md": "e2e/test_operate_pages.py",
-    "console docs/compatibility.md": "e2e/test_operate_pages.py",
-    "console docs/monitoring.md": "e2e/test_operate_pages.py",
-    "console docs/secure-cluster.md": "e2e/test_operate_pages.py",
-    "console docs/troubleshooting.md": "e2e/test_operate_pages.py",
-    "python docs/python.md": "compat/test_python_client.py",
-    "python docs/testing.md": "e2e/test_testing.py",
-    "sh docs/discovery.md": "compat/test_discovery_service_real.py",
-    "sh docs/systemd.md": "deploy/test_systemd.py",
-    "sh docs/backup.md: Off-site backups": "deploy/test_offsite.py",
+    "console docs/start/getting-started.md": "e2e/test_readme.py",
+    "console docs/operate/cluster.md": "e2e/test_readme.py",
+    "console docs/deploy/authentication.md": "e2e/test_operate_pages.py",
+    "console docs/start/compatibility.md": "e2e/test_operate_pages.py",
+    "console docs/operate/monitoring.md": "e2e/test_operate_pages.py",
+    "console docs/start/secure-cluster.md": "e2e/test_operate_pages.py",
+    "console docs/operate/troubleshooting.md": "e2e/test_operate_pages.py",
+    "python docs/develop/python.md": "compat/test_python_client.py",
+    "python docs/develop/testing.md": "e2e/test_testing.py",
+    "sh docs/deploy/discovery.md": "compat/test_discovery_service_real.py",
+    "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
+    "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.
 NOT_RUN: Final = {

@@ -1,4 +1,4 @@
-"""One command for every damaged data directory: `etcdutl snapshot restore DIR --data-dir NEW` (docs/recovery.md).
+"""One command for every damaged data directory: `etcdutl snapshot restore DIR` (docs/operate/recovery.md).
 
     damage                             what the command gives back
     one part is damaged or lost        everything that was acknowledged

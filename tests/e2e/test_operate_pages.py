@@ -20,7 +20,7 @@ PAGES = ("authentication", "compatibility", "monitoring", "secure-cluster", "tro
 @pytest.mark.parametrize("page", PAGES)
 @pytest.mark.needs("namespaces", "curl", "openssl")
 def test_the_dialogues_work_literally(page: str, tmp_path: Path) -> None:
-    blocks = (REPOSITORY / f"docs/{page}.md").read_text().split("```console\n")[1:]
+    blocks = next(REPOSITORY.glob(f"docs/*/{page}.md")).read_text().split("```console\n")[1:]
     dialogue = [turn for block in blocks for turn in read_dialogue(block.partition("```")[0])]
     programs = tmp_path / "bin"
     programs.mkdir()

@@ -52,22 +52,22 @@ other_member() {
 """
 # What the commands of a page find.
 BEFORE: Final = {
-    "docs/backup.md": r"""
+    "docs/operate/backup.md": r"""
 mkdir -m 755 etcd-backup; touch etcd-backup/etcd-20250101T0000{10..37}.123Z-1.db
 etcdctl snapshot save --keep=28 etcd-backup
 KEY=/registry/configmaps/default/settings
 printf 'k8s\0\n\017\n\02v1\022\011ConfigMap\022\014\n\n\n\010settings' | etcdctl put $KEY
 """,
-    "docs/cli.md": """
+    "docs/reference/cli.md": """
 tail -f /dev/null | python -m tests.name_server '{
   "_etcd-client._tcp.example.org SRV": ["0 0 2379 infra1.example.org."],
   "infra1.example.org A": ["10.0.0.1"]}' >names & disown
 until grep ready names; do sleep 0.1; done
 other_member; etcdctl put /config/name value
 """,
-    "docs/v2-api.md": "other_member; stop\n",
+    "docs/develop/v2-api.md": "other_member; stop\n",
     # The member to be removed must not lead: a proposal during an election may be lost.
-    "docs/recovery.md": """
+    "docs/operate/recovery.md": """
 etcdctl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 move-leader 3ebc01aec68d6d70 || true
 other_member; etcdctl --endpoints $OTHER put last value; etcdctl --endpoints $OTHER snapshot save backup.db; stop
 dd if=/dev/zero of=$(ls etcd/member/wal/*.wal) bs=512 seek=4 count=1 conv=notrunc

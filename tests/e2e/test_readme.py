@@ -23,7 +23,7 @@ def _blocks(page: str) -> list[str]:
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("curl")
 def test_the_first_dialogue_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    (block,) = _blocks("docs/getting-started.md")
+    (block,) = _blocks("docs/start/getting-started.md")
     dialogue = read_dialogue(block)
     assert dialogue
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as server:
@@ -48,7 +48,7 @@ def _blur(output: str) -> str:
 
 # A network of its own, so that the pages' ports are free, and processes that end with their first.
 ALONE = ("unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "-c")
-# The steps of docs/recovery.md for the members of docs/cluster.md, which have --auto-join.
+# The steps of docs/operate/recovery.md for the members of docs/operate/cluster.md, which have --auto-join.
 RESTORE = r"""$ etcdctl --endpoints 127.0.0.1:22379 snapshot save backup.db 2>/dev/null
 Snapshot saved at backup.db
 $ kill -9 $(jobs -p); rm -rf m*.etcd
@@ -67,7 +67,7 @@ hello, you two
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
 def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    dialogue = [turn for block in (*_blocks("docs/cluster.md"), RESTORE) for turn in read_dialogue(block)]
+    dialogue = [turn for block in (*_blocks("docs/operate/cluster.md"), RESTORE) for turn in read_dialogue(block)]
     assert dialogue
     programs = tmp_path / "bin"
     programs.mkdir()

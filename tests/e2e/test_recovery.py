@@ -1,4 +1,4 @@
-"""A member whose log is damaged names the command that saves its data, and that command does it (docs/recovery.md)."""
+"""A member whose log is damaged names the command that saves its data, and it works (docs/operate/recovery.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The blocks of docs/testing.md, as a user runs them. The sample project runs in tests/clients/test_wheels.py."""
+"""The blocks of docs/develop/testing.md, as a user runs them. The sample project: tests/clients/test_wheels.py."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PAGE_TESTS = 7
 def write_blocks(folder: Path) -> list[str]:
     """Write each Python block of the page into the file that its first line names; return the names."""
     folder.mkdir()
-    page = (REPOSITORY / "docs" / "testing.md").read_text()
+    page = (REPOSITORY / "docs" / "develop" / "testing.md").read_text()
     blocks = re.findall(r"```python\n# (\w+\.py)\n(.*?)```", page, re.DOTALL)
     assert len(blocks) == page.count("```python")
     for name, text in blocks:

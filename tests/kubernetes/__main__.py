@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on three members, from kubeadm's manifests: `make kubernetes`, docs/kubernetes.md.
+"""A Kubernetes control plane on three members, from kubeadm's manifests: `make kubernetes`, docs/deploy/kubernetes.md.
 
 Everything runs in namespaces of its own: its network has no way out, and no process outlives the run.
 The last line has the figures as JSON. Exits with 1 if a check fails, and then keeps the logs.

@@ -140,7 +140,7 @@ class Scenario:
         self._api.create(f"/apis/apps/v1/namespaces/space{at % NAMESPACES}/deployments", f"app{at}", spec=spec)
 
     def _move(self, programs, is_export):
-        """Follow docs/kubernetes.md: one member at a time, the leader last."""
+        """Follow docs/deploy/kubernetes.md: one member at a time, the leader last."""
         plane, leader = self._plane, self._plane.find_leader()
         etcdutl, plane.etcd = plane.etcd / "etcdutl", programs
         for node in sorted(NODES, key=lambda node: node == leader):

@@ -2,7 +2,7 @@
 
 ETCDKIT_RESCUE_SEEDS is the number of seeds (`make rescue-model`). Each history is damaged in several ways.
 
-Two kinds of damage leave no trace and are not made (docs/recovery.md): other bytes than zeros inside a value that the
+Two kinds of damage leave no trace and are not made: other bytes than zeros inside a value that the
 log does not reach back to, and zeros from the end of a record to the end of the log.
 """
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -24,9 +25,15 @@ def test_every_link_leads_to_a_file() -> None:
     assert not lost
 
 
-def test_the_readme_links_every_page() -> None:
-    linked = {target for _, target, _ in LINK.findall((REPOSITORY / "README.md").read_text())}
-    assert {f"docs/{page.name}" for page in (REPOSITORY / "docs").glob("*.md")} <= linked
+def test_the_index_links_every_page() -> None:
+    linked = {target for _, target, _ in LINK.findall((REPOSITORY / "docs/index.md").read_text())}
+    assert {f"{page.parent.name}/{page.name}" for page in REPOSITORY.glob("docs/*/*.md")} <= linked
+
+
+def test_pages_that_messages_and_units_mention_exist():
+    shipped = [path for path in tracked_files() if path.relative_to(REPOSITORY).parts[0] in ("src", "contrib")]
+    mentioned = {page for path in shipped for page in re.findall(rb"docs/[\w/-]+\.md\b", path.read_bytes())}
+    assert mentioned and [page for page in mentioned if not (REPOSITORY / page.decode()).exists()] == []
 
 
 def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
@@ -46,9 +53,9 @@ def test_every_block_is_run_by_a_test_or_has_a_reason() -> None:
 @pytest.mark.parametrize(
     ("page", "target", "path", "uri"),
     [
-        ("README.md", "docs/flags.md", "docs/flags.md", "flags.md"),
-        ("docs/tls.md", "../README.md", "README.md", "index.md"),
-        ("docs/design.md", "../setup.py", "setup.py", "repository/setup.py.md"),
+        ("README.md", "docs/reference/flags.md", "docs/reference/flags.md", "reference/flags.md"),
+        ("docs/deploy/tls.md", "../../README.md", "README.md", "repository/README.md"),
+        ("docs/internals/design.md", "../../setup.py", "setup.py", "repository/setup.py.md"),
         ("README.md", "examples/", "examples", "repository/examples/index.md"),
         ("README.md", "docs/dashboard/key.png", "docs/dashboard/key.png", "dashboard/key.png"),
     ],

@@ -55,7 +55,7 @@ def test_nothing_is_left_for_later() -> None:
         if UNFINISHED.search(line)
     ]
 
-    assert not found, "an open question is an issue, and a decision belongs in docs/design.md"
+    assert not found, "an open question is an issue, and a decision belongs in docs/internals/design.md"
 
 
 def tracked_files() -> list[Path]:

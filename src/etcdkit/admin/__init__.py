@@ -1,4 +1,4 @@
-"""The operator's tools as a library: backups, restores, defragmentation, diagnosis and usage (docs/admin.md).
+"""The operator's tools as a library: backups, restores, defragmentation, diagnosis and usage (docs/develop/admin.md).
 
 They work with members of etcdkit and of Go's etcd. They return values and raise AdminError; they do not print, exit or
 handle signals. Only the names below are public. Those that read archives need the extra `server`.

@@ -1,7 +1,7 @@
 """Decides whether a disk has room for a large file. Such work must not take the space that the WAL and the store need.
 
 A member that cannot write its WAL or its store stops. All other work asks `check_room` first, and fails alone.
-docs/data-directory.md lists that work.
+docs/reference/data-directory.md lists that work.
 """
 
 from __future__ import annotations

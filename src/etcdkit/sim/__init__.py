@@ -1,1 +1,1 @@
-"""Deterministic simulator: a cluster on virtual time, network and disks, driven by one seed (docs/simulator.md)."""
+"""Deterministic simulator: a cluster on virtual time, network and disks (docs/internals/simulator.md)."""

@@ -1,4 +1,6 @@
-"""Trace of a run: one line per event, in fixed columns (docs/simulator.md). The same seed gives the same lines.
+"""Trace of a run: one line per event, in fixed columns (docs/internals/simulator.md).
+
+The same seed gives the same lines.
 
 time in ms   member   what      details
   1234.567   3        crash     power

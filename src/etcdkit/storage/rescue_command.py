@@ -1,4 +1,4 @@
-"""The command that helps if a member refuses its files: every such refusal names it (docs/recovery.md)."""
+"""The command that helps if a member refuses its files: every such refusal names it (docs/operate/recovery.md)."""
 
 from __future__ import annotations
 

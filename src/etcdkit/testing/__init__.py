@@ -1,4 +1,4 @@
-"""etcd for tests: real members that start in a tenth of a second, with or without pytest (docs/testing.md).
+"""etcd for tests: real members that start in a tenth of a second, with or without pytest (docs/develop/testing.md).
 
     from etcdkit.testing import EtcdCluster, EtcdServer, Link
 

@@ -1,4 +1,4 @@
-"""The pytest plugin: a real etcd as a fixture (docs/testing.md).
+"""The pytest plugin: a real etcd as a fixture (docs/develop/testing.md).
 
     etcd_server     a running etcd, one for all tests of a process
     etcd            a client of it; keys, leases, users and roles of earlier tests are gone

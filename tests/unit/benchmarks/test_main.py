@@ -95,10 +95,10 @@ def test_an_unknown_name_is_refused_with_those_there_are(tmp_path: Path) -> None
 
 
 def test_pieces_are_not_written_to_the_document(tmp_path: Path) -> None:
-    before = (REPOSITORY / "docs/benchmarks.md").read_bytes()
+    before = (REPOSITORY / "docs/start/benchmarks.md").read_bytes()
 
     done = run(tmp_path, "--write", "--only=put")
 
     assert done.returncode == 2
     assert "--write wants all rows" in done.stderr
-    assert (REPOSITORY / "docs/benchmarks.md").read_bytes() == before
+    assert (REPOSITORY / "docs/start/benchmarks.md").read_bytes() == before

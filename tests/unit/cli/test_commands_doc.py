@@ -1,4 +1,4 @@
-"""docs/cli.md names every command, and each is compared with the real one, or a list here tells why not."""
+"""docs/reference/cli.md names every command, and each is compared with the real one, or a list here tells why not."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def walk(command, path=""):
 
 
 def test_the_page_names_every_command() -> None:
-    named = set(re.findall(r"`([\w-]+)", (REPOSITORY / "docs/cli.md").read_text()))
+    named = set(re.findall(r"`([\w-]+)", (REPOSITORY / "docs/reference/cli.md").read_text()))
     assert {command.name for table in (ctl, utl) for command in table.ROOT.children} <= named
 
 

@@ -1,6 +1,6 @@
 """The requests that the page can send: POST /dashboard/api/<name>, with a JSON object, answered by one.
 
-`docs/dashboard.md` lists them for programs. `CHANGES` are refused where the page is read-only.
+`docs/operate/dashboard.md` lists them for programs. `CHANGES` are refused where the page is read-only.
 """
 
 from __future__ import annotations

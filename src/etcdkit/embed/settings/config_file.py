@@ -132,12 +132,14 @@ def _check_ignored(parsed: ParsedServerFlags, key: str, value: object) -> None:
         if not meant:
             raise ConfigError(
                 f"unknown key {quote_text(key)} may restrict or grant access",
-                "correct or remove it; docs/flags.md has the keys",
+                "correct or remove it; docs/reference/flags.md has the keys",
             )
         if lost := _find_lost_keys(parsed, key, value, meant):
             raise ConfigError(f"unknown key {quote_text(key)} restricts or grants access", f"write {' or '.join(lost)}")
     if value and key not in KEYS and key.startswith(UNSUPPORTED):
-        raise ConfigError(f"the key {quote_text(key)} is not supported", "remove it; docs/flags.md has the keys")
+        raise ConfigError(
+            f"the key {quote_text(key)} is not supported", "remove it; docs/reference/flags.md has the keys"
+        )
 
 
 def _find_lost_keys(parsed: ParsedServerFlags, key: str, value: object, candidates: list[str]) -> list[str]:

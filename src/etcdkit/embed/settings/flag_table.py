@@ -1,4 +1,4 @@
-"""All flags of the `etcd` command as a table. The parser, the help text, docs/flags.md and the start checks use it.
+"""All flags of the `etcd` command as a table. The parser, the help text, docs/reference/flags.md and the start checks use it.
 
 The support level of a row says what happens with a value other than the default:
 
@@ -80,7 +80,7 @@ class ServerFlag:
     field: str = ""  # Of Config; empty: the flag's name with underscores and, for quantities, the unit.
     key: str = ""  # In the configuration file of Go's etcd, outside its maps; empty: the flag's name. NO_KEY: none.
     choices: tuple[str, ...] = ()
-    note: str = ""  # For docs/flags.md: which values are refused, or why it has no effect.
+    note: str = ""  # For docs/reference/flags.md: which values are refused, or why it has no effect.
 
     @property
     def config_field(self) -> str:
@@ -160,7 +160,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("pre-vote", "bool", "true", CLUSTERING, WORKS, "Ask before an election whether it could be won."),
     ServerFlag("auto-compaction-retention", "string", "0", CLUSTERING, WORKS, "How much history to keep: a duration or a number of revisions (0: all)."),
     ServerFlag("auto-compaction-mode", "string", "periodic", CLUSTERING, WORKS, "Meaning of the retention: 'periodic' is a duration, hours when no unit is given; 'revision' counts revisions."),
-    ServerFlag("enable-v2", "bool", "true", CLUSTERING, WORKS, "Serve the v2 API.", note="On by default, as up to 3.3; [consequences](v2-api.md)."),
+    ServerFlag("enable-v2", "bool", "true", CLUSTERING, WORKS, "Serve the v2 API.", note="On by default, as up to 3.3; [consequences](../develop/v2-api.md)."),
     ServerFlag("v2-deprecation", "select", "not-yet", CLUSTERING, WORKS, "How far the v2 store is given up.", choices=("gone", "not-yet", "write-only", "write-only-drop-data", "write-only-skip-check"), note="From `write-only` on, the v2 API is off, even with `--enable-v2`. A start with keys of the v2 API is refused, except with `write-only-skip-check`."),
     # --- Security
     ServerFlag("cert-file", "string", "", SECURITY, WORKS, "Certificate shown to clients.", key=NO_KEY),
@@ -209,7 +209,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("experimental-distributed-tracing-instance-id", "string", "", TRACING, WORKS, "Id of this member in traces."),
     ServerFlag("experimental-distributed-tracing-sampling-rate", "int", "0", TRACING, WORKS, "Calls traced among a million that come without a trace."),
     # --- v2 proxy
-    ServerFlag("proxy", "select", "off", PROXY, WORKS, "Be a v2 proxy: 'off', 'readonly' or 'on'.", choices=("off", "on", "readonly"), note="See proxies.md."),
+    ServerFlag("proxy", "select", "off", PROXY, WORKS, "Be a v2 proxy: 'off', 'readonly' or 'on'.", choices=("off", "on", "readonly"), note="See [proxies](../deploy/proxies.md)."),
     ServerFlag("proxy-failure-wait", "uint", "5000", PROXY, WORKS, "Milliseconds for which a failed endpoint is left alone.", "proxy_failure_wait_ms"),
     ServerFlag("proxy-refresh-interval", "uint", "30000", PROXY, WORKS, "Milliseconds between two looks at the endpoints.", "proxy_refresh_interval_ms"),
     ServerFlag("proxy-dial-timeout", "uint", "1000", PROXY, WORKS, "Milliseconds to connect (0: no limit).", "proxy_dial_timeout_ms"),
@@ -271,23 +271,23 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("discovery-user", "string", "", NEWER, WORKS, "User (and password) at the discovery service.", key=NO_KEY, note="`name:password` gives both; there is no prompt."),
     ServerFlag("discovery-password", "string", "", NEWER, WORKS, "Password at the discovery service.", key=NO_KEY),
     # --- Features that etcd does not have
-    ServerFlag("behave-as", "select", "auto", OURS, WORKS, "The version of etcd that this member is: '3.5', '3.6', '3.7', or 'auto' (that of the data directory, else of the cluster that it joins, else 3.5).", choices=BEHAVE_AS_CHOICES, note="See upgrading.md."),
-    ServerFlag("auto-join", "bool", "false", OURS, WORKS, "Without data, ask the members of --initial-cluster, and found their cluster or join it.", note="See cluster.md."),
+    ServerFlag("behave-as", "select", "auto", OURS, WORKS, "The version of etcd that this member is: '3.5', '3.6', '3.7', or 'auto' (that of the data directory, else of the cluster that it joins, else 3.5).", choices=BEHAVE_AS_CHOICES, note="See [upgrading](../operate/upgrading.md)."),
+    ServerFlag("auto-join", "bool", "false", OURS, WORKS, "Without data, ask the members of --initial-cluster, and found their cluster or join it.", note="See [cluster](../operate/cluster.md)."),
     ServerFlag("auto-join-user", "string", "", OURS, WORKS, "User with the role root by which --auto-join changes the members, if authentication is on."),
     ServerFlag("auto-join-password-file", "string", "", OURS, WORKS, "File whose first line is the password of --auto-join-user."),
     ServerFlag("auto-join-cert-file", "string", "", OURS, WORKS, "Certificate that --auto-join shows at the client ports of other members (default: --client-cert-file, or --cert-file)."),
     ServerFlag("auto-join-key-file", "string", "", OURS, WORKS, "Key of --auto-join-cert-file."),
     ServerFlag("auto-join-trusted-ca-file", "string", "", OURS, WORKS, "CA by which --auto-join verifies the client ports of other members (default: --trusted-ca-file, or the system's)."),
-    ServerFlag("avoid-leadership", "bool", "false", OURS, WORKS, "As the leader, hand over to an up-to-date voter that does not have this flag.", note="See cluster.md."),
-    ServerFlag("slow-disk-handover", "duration", "0s", OURS, WORKS, "As the leader, hand over if writes to the log have taken longer than this for five seconds (0: never).", note="See cluster.md."),
+    ServerFlag("avoid-leadership", "bool", "false", OURS, WORKS, "As the leader, hand over to an up-to-date voter that does not have this flag.", note="See [cluster](../operate/cluster.md)."),
+    ServerFlag("slow-disk-handover", "duration", "0s", OURS, WORKS, "As the leader, hand over if writes to the log have taken longer than this for five seconds (0: never).", note="See [cluster](../operate/cluster.md)."),
     ServerFlag("reclaim-space-at-percent", "uint", "0", OURS, WORKS, "Compact and defragment when the store has this share of its quota (0: never).", note="The leader keeps the last 1,000 revisions; each member defragments when a fifth of its store is free."),
-    ServerFlag("enable-dashboard", "select", "loopback", OURS, WORKS, "Serve the dashboard at /dashboard/ of the client port: 'false', 'loopback' (to this machine only) or 'true'.", choices=("false", "loopback", "true"), note="See dashboard.md."),
+    ServerFlag("enable-dashboard", "select", "loopback", OURS, WORKS, "Serve the dashboard at /dashboard/ of the client port: 'false', 'loopback' (to this machine only) or 'true'.", choices=("false", "loopback", "true"), note="See [dashboard](../operate/dashboard.md)."),
     ServerFlag("dashboard-changes-without-auth", "bool", "false", OURS, WORKS, "Let the dashboard change things for other machines, too, while authentication is off."),
-    ServerFlag("audit-log", "string", "", OURS, WORKS, "File that gets one JSON line for each write, login and denied request.", note="See traffic.md."),
+    ServerFlag("audit-log", "string", "", OURS, WORKS, "File that gets one JSON line for each write, login and denied request.", note="See [traffic](../operate/traffic.md)."),
     ServerFlag("audit-log-reads", "bool", "false", OURS, WORKS, "Write reads, watches and lease renewals to the audit log, too."),
     ServerFlag("audit-log-max-megabytes", "uint", "100", OURS, WORKS, "Size at which the audit log is rotated (0: the default)."),
     ServerFlag("audit-log-max-backups", "uint", "10", OURS, WORKS, "Rotated audit logs that are kept (0: all)."),
-    ServerFlag("client-limit-requests", "uint", "0", OURS, WORKS, "Requests a second of one client at this member (0: no limit).", note="See traffic.md."),
+    ServerFlag("client-limit-requests", "uint", "0", OURS, WORKS, "Requests a second of one client at this member (0: no limit).", note="See [traffic](../operate/traffic.md)."),
     ServerFlag("client-limit-bytes", "uint", "0", OURS, WORKS, "Bytes a second of one client's requests and answers at this member (0: no limit)."),
     ServerFlag("client-limit-by", "select", "user", OURS, WORKS, "What one client is: 'user' (or its certificate, or else its address) or 'address'.", choices=("user", "address")),
     ServerFlag("client-limit-exempt", "strings", "", OURS, WORKS, "Comma-separated users, names of certificates and IP addresses that have no limit."),

@@ -134,7 +134,7 @@ def test_an_unknown_key_is_named_with_the_nearest_known_one(read, text, key, nea
         ("peer-ca-file: x", "write peer-trusted-ca-file"),
         ("peerCrtFile: x", "write peer-cert-file"),
         *(
-            (text, "correct or remove it; docs/flags.md has the keys")
+            (text, "correct or remove it; docs/reference/flags.md has the keys")
             for text in ("peer-csr-file: x", "disable-dashboard: true", "no-client-cert-auth: true")
         ),
         ("enabled-v2: false", "write enable-v2"),

@@ -68,6 +68,6 @@ def test_a_flag_that_works_is_read_by_something() -> None:
 
 
 def test_the_documentation_is_fresh() -> None:
-    page = (REPOSITORY / "docs" / "flags.md").read_text()
+    page = (REPOSITORY / "docs" / "reference" / "flags.md").read_text()
 
     assert page == load_generator("generate_flags_doc").page_text()
