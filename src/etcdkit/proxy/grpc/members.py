@@ -31,7 +31,7 @@ from etcdkit.transport.grpc.call import Call
 from etcdkit.transport.grpc.channel import ClientStream
 from etcdkit.transport.grpc.client_call import Metadata
 from etcdkit.transport.grpc.keepalive import Keepalive
-from etcdkit.transport.http2.client import Session
+from etcdkit.transport.http2.client import Http2Session
 
 # As etcd's proxy.
 DIAL_SECONDS_MAX: Final = 5.0
@@ -68,7 +68,7 @@ class _Member:
     def __init__(self, connection: AsyncConnection, timeout_seconds: float) -> None:
         self.connection = connection
         self.is_active = True
-        self._session: Session | None = None  # The most recent one.
+        self._session: Http2Session | None = None  # The most recent one.
         self._timeout_ms = max(int(timeout_seconds), 1) * 1_000
 
     async def connect(self) -> None:

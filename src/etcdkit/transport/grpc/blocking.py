@@ -33,7 +33,7 @@ from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
-from etcdkit.transport.http2.client import Session, Stream, load_implementation
+from etcdkit.transport.http2.client import Http2Session, Http2Stream, load_implementation
 
 if TYPE_CHECKING:
     import ssl
@@ -55,7 +55,7 @@ class _DeadlinePassed(Exception):
 
 
 class _SocketTransport:
-    """The few methods of an asyncio transport that Session calls, on a blocking socket."""
+    """The few methods of an asyncio transport that Http2Session calls, on a blocking socket."""
 
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
@@ -129,9 +129,9 @@ class BlockingStream:
         self._messages: deque[bytes] = deque()
         self._above_mark = False
         self._over = False
-        self._call: Stream | None = None
+        self._call: Http2Stream | None = None
 
-    def attach(self, call: Stream) -> None:
+    def attach(self, call: Http2Stream) -> None:
         """Set the HTTP/2 stream of this call. Called once, by the channel."""
         self._call = call
 
@@ -182,7 +182,7 @@ class BlockingStream:
     ) -> None:
         self.cancel()
 
-    def _running_call(self) -> Stream:
+    def _running_call(self) -> Http2Stream:
         assert self._call is not None
         return self._call
 
@@ -232,7 +232,7 @@ class BlockingChannel:
         )
         self._sock: socket.socket | None = None
         self._interrupted_sock: socket.socket | None = None
-        self._session: Session | None = None
+        self._session: Http2Session | None = None
 
     @property
     def is_connected(self) -> bool:
@@ -334,7 +334,7 @@ class BlockingChannel:
         handler: BlockingCall | BlockingStream,
         message: bytes | None = None,
         deadline: float | None = None,
-    ) -> Stream:
+    ) -> Http2Stream:
         """Start a call, on a new connection if this one has used up its stream ids."""
         while True:
             self.connect()
@@ -380,7 +380,7 @@ class BlockingChannel:
             self.close()  # as in `push`: bytes may have been read, and not dispatched
             raise
 
-    def _receive(self, sock: socket.socket, session: Session, deadline: float | None) -> bytes:
+    def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
         keepalive = self._keepalive
         while session.alive and sock is not self._interrupted_sock:
@@ -441,7 +441,7 @@ class BlockingChannel:
         self._sock, self._session = sock, session
 
 
-def _read_preface(sock: socket.socket, session: Session) -> Steps:
+def _read_preface(sock: socket.socket, session: Http2Session) -> Steps:
     """Give the server's first bytes to the session. Raise NoPreface."""
     try:
         data = yield from when_ready(sock, lambda: sock.recv(RECEIVE_BYTES))

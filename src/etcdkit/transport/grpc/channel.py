@@ -31,7 +31,7 @@ from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
 from etcdkit.transport.grpc.keepalive import drop_silent
 from etcdkit.transport.host_names import find_addresses
-from etcdkit.transport.http2.client import Endpoint, Session, Stream, load_implementation
+from etcdkit.transport.http2.client import Http2Endpoint, Http2Session, Http2Stream, load_implementation
 
 if TYPE_CHECKING:
     import ssl
@@ -50,7 +50,7 @@ class ClientCall:
 
     __slots__ = ("_channel", "_done", "future", "stream")
 
-    stream: Stream  # set by the channel
+    stream: Http2Stream  # set by the channel
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
@@ -103,9 +103,9 @@ class ClientStream:
         self._readable: asyncio.Future[None] | None = None
         self._drained: asyncio.Future[None] | None = None
         self._over = False
-        self._call: Stream | None = None
+        self._call: Http2Stream | None = None
 
-    def attach(self, call: Stream) -> None:
+    def attach(self, call: Http2Stream) -> None:
         """Set the HTTP/2 stream of this call. Called once, by the channel."""
         self._call = call
 
@@ -146,7 +146,7 @@ class ClientStream:
         if not self._over:
             self._running_call().reset()
 
-    def _running_call(self) -> Stream:
+    def _running_call(self) -> Http2Stream:
         assert self._call is not None
         return self._call
 
@@ -178,13 +178,13 @@ def _resolve(waiter: asyncio.Future[None] | None) -> None:
 class _Opening(asyncio.Protocol):
     """A new connection until the server's first bytes: only they prove that an HTTP/2 server answers."""
 
-    def __init__(self, session: Session, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, session: Http2Session, loop: asyncio.AbstractEventLoop) -> None:
         self._session = session
         self._transport: Any = None
         self._decided: asyncio.Future[None] = loop.create_future()
         self._error: Exception | None = None
 
-    async def wait_session(self) -> Session:
+    async def wait_session(self) -> Http2Session:
         """Return the session. Raise OSError if the connection ends before the first bytes."""
         try:
             await self._decided
@@ -236,8 +236,8 @@ class Channel:
         self._response_bytes_max = response_bytes_max or client_call.ANSWER_BYTES_MAX
         self._connecting = asyncio.Lock()
         self._new_endpoint, self._new_session = load_implementation()
-        self._endpoint: Endpoint | None = None
-        self._session: Session | None = None
+        self._endpoint: Http2Endpoint | None = None
+        self._session: Http2Session | None = None
         self.waking: dict[ClientCall, float] = {}  # calls that wait until a certain time
         self._has_wake_timer = False
 
@@ -245,7 +245,7 @@ class Channel:
     def is_connected(self) -> bool:
         return self._session is not None and self._session.alive and not self._session.draining
 
-    async def connect(self) -> Session:
+    async def connect(self) -> Http2Session:
         """Connect now, unless connected (otherwise the first call does). Raises EtcdError with code UNAVAILABLE."""
         async with self._connecting:
             if self._session is not None and self._session.alive and not self._session.draining:
@@ -319,7 +319,7 @@ class Channel:
         handler: ClientCall | ClientStream,
         message: bytes | None = None,
         deadline: float | None = None,
-    ) -> Stream:
+    ) -> Http2Stream:
         while True:
             session = self._session
             if session is None or not session.alive or session.draining:
@@ -342,12 +342,12 @@ class Channel:
         if self._has_wake_timer:
             asyncio.get_running_loop().call_later(WAKE_SECONDS, self._wake)
 
-    async def _open_session(self) -> Session:
+    async def _open_session(self) -> Http2Session:
         """Return a session with the first address that answers. Raise OSError, UnicodeError."""
         hosts = [""] if self.address.unix_path else await find_addresses(self.address.host)
         if len(hosts) == 1:
             return await self._open_at(hosts[0])
-        opened: list[Session] = []
+        opened: list[Http2Session] = []
 
         async def attempt(host: str) -> None:
             opened.append(await self._open_at(host))
@@ -361,7 +361,7 @@ class Channel:
             for session in opened:
                 session.abort("another address has answered first")
 
-    async def _open_at(self, host: str) -> Session:
+    async def _open_at(self, host: str) -> Http2Session:
         loop = asyncio.get_running_loop()
         if self._endpoint is None:
             self._endpoint = self._new_endpoint(

@@ -25,7 +25,7 @@ from etcdkit.base.errors import (
 from etcdkit.base.socket_name import certificate_name
 from etcdkit.base.version import RELEASE
 from etcdkit.transport.dial.reasons import grpc_dial_text
-from etcdkit.transport.http2.client import CONNECTION_LOST, TOO_LARGE, Session, Stream
+from etcdkit.transport.http2.client import CONNECTION_LOST, TOO_LARGE, Http2Session, Http2Stream
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
@@ -147,7 +147,7 @@ def percent_decode(raw: bytes) -> str:
     return out.decode("utf-8", "replace")
 
 
-def failure(call: Stream) -> EtcdError | None:
+def failure(call: Http2Stream) -> EtcdError | None:
     """Return the error of a finished call, or None if it succeeded."""
     if call.expired:
         return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
@@ -177,7 +177,7 @@ def failure_of_status(status: bytes, message: bytes | None) -> EtcdError | None:
     return EtcdError(text, int(status)) if status.isdigit() else EtcdError(f"malformed grpc-status: {text}", INTERNAL)
 
 
-def unary_result(call: Stream) -> bytes:
+def unary_result(call: Http2Stream) -> bytes:
     """Return the response message of a finished unary call, or raise its error."""
     error = failure(call)
     if error is not None:
@@ -189,7 +189,7 @@ def unary_result(call: Stream) -> bytes:
     return call.message
 
 
-def never_processed(call: Stream) -> bool:
+def never_processed(call: Http2Stream) -> bool:
     """Return whether the server guarantees that it did not process the call, so that it may be sent again."""
     return call.error == REFUSED_STREAM and call.http_status is None
 
@@ -205,21 +205,21 @@ class ClientHooks:
     def __init__(self, keepalive: Keepalive | None = None) -> None:
         self._keepalive = keepalive
 
-    def refused(self, call: Stream) -> None:
+    def refused(self, call: Http2Stream) -> None:
         """The response is not acceptable: cancel the call."""
         call.reset()
 
-    def failed(self, call: Stream, error: Exception) -> None:
+    def failed(self, call: Http2Stream, error: Exception) -> None:
         """A handler in this process raised: pass the exception on."""
         raise error
 
-    def inflate(self, call: Stream, data: bytes) -> bytes | None:
+    def inflate(self, call: Http2Stream, data: bytes) -> bytes | None:
         """Decompress a response (this client never asks for compression, but a server may compress)."""
         from etcdkit.transport.grpc.compression import inflate
 
         return inflate(data, ANSWER_BYTES_MAX - 1)
 
-    def lost(self, session: Session, error: BaseException | None) -> None:
+    def lost(self, session: Http2Session, error: BaseException | None) -> None:
         """The connection was lost; its calls have been told already."""
         if self._keepalive is not None:
             self._keepalive.note_lost(session)

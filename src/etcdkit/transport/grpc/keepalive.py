@@ -16,14 +16,14 @@ from math import inf
 from time import monotonic
 from typing import Final
 
-from etcdkit.transport.http2.client import Endpoint, Session
+from etcdkit.transport.http2.client import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.
 PING_SECONDS_MIN: Final = 10.0
 TIMEOUT_SECONDS_DEFAULT: Final = 20.0
 # How often connections are checked; also the precision of the times above.
 CHECK_SECONDS: Final = 1.0
-# Session.last_error after GOAWAY(ENHANCE_YOUR_CALM).
+# Http2Session.last_error after GOAWAY(ENHANCE_YOUR_CALM).
 TOO_MANY_PINGS: Final = "GOAWAY 11"
 
 
@@ -42,24 +42,24 @@ class Keepalive:
         """The time between two calls of `check`."""
         return min(CHECK_SECONDS, self.seconds, self.timeout_seconds)
 
-    def check(self, endpoint: Endpoint) -> None:
+    def check(self, endpoint: Http2Endpoint) -> None:
         """Ping silent connections; drop those that did not answer. The caller has read what has arrived."""
         if not self._without_calls and not any(session.open_streams for session in endpoint.sessions()):
             return
         _sweep(endpoint, self.seconds, self.timeout_seconds)
 
-    def note_lost(self, session: Session) -> None:
+    def note_lost(self, session: Http2Session) -> None:
         """Ping less often if that is why the server has closed the connection."""
         if session.last_error == TOO_MANY_PINGS:
             self.seconds *= 2
 
 
-def drop_silent(endpoint: Endpoint, seconds: float) -> None:
+def drop_silent(endpoint: Http2Endpoint, seconds: float) -> None:
     """Ping all connections; drop those that did not answer a ping in that time. Call it twice."""
     _sweep(endpoint, 1e-9, seconds)
 
 
-def _sweep(endpoint: Endpoint, ping_seconds: float, timeout_seconds: float) -> None:
+def _sweep(endpoint: Http2Endpoint, ping_seconds: float, timeout_seconds: float) -> None:
     endpoint.sweep(
         monotonic(),
         preface_seconds=inf,

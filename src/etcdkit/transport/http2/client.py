@@ -18,20 +18,20 @@ if TYPE_CHECKING:
 
 VARIABLE: Final = "ETCDKIT_HTTP2"
 
-# Stream.refusal: why a response was not accepted. The binding has the same numbers.
+# Http2Stream.refusal: why a response was not accepted. The binding has the same numbers.
 TRUNCATED: Final = 3
 TOO_LARGE: Final = 4
 BAD_FLAG: Final = 5
 NO_ENCODING: Final = 6
-# Stream.error if the connection was lost during the call. Its other values are the error codes of RFC 9113.
+# Http2Stream.error if the connection was lost during the call. Its other values are the error codes of RFC 9113.
 CONNECTION_LOST: Final = 0xFF
 
 
-class Stream(Protocol):
+class Http2Stream(Protocol):
     """One call. Its outcome is final when its handler gets `on_close`."""
 
     @property
-    def session(self) -> Session: ...
+    def session(self) -> Http2Session: ...
     @property
     def message(self) -> bytes | None: ...
     @property
@@ -63,7 +63,7 @@ class Stream(Protocol):
     def resume_reading(self) -> None: ...
 
 
-class Session(Protocol):
+class Http2Session(Protocol):
     """One connection, and its asyncio protocol.
 
     After a GOAWAY it is `draining`: the calls that the server has accepted complete, the others end with
@@ -71,7 +71,7 @@ class Session(Protocol):
     """
 
     @property
-    def endpoint(self) -> Endpoint: ...
+    def endpoint(self) -> Http2Endpoint: ...
     @property
     def transport(self) -> Any: ...
     @property
@@ -92,7 +92,7 @@ class Session(Protocol):
         handler: StreamHandler,
         message: bytes | None,
         deadline: float,
-    ) -> Stream:
+    ) -> Http2Stream:
         """Start a call, which is unary if it has a message. Raise ConnectionError if no more calls are accepted."""
 
     def ping(self) -> None: ...
@@ -102,12 +102,12 @@ class Session(Protocol):
     def abort(self, reason: str) -> None: ...
 
 
-class Endpoint(Protocol):
+class Http2Endpoint(Protocol):
     """The settings and connections of one channel. Without an event loop, the channel calls `flush` and `expire`."""
 
     @property
     def message_bytes_max(self) -> int: ...
-    def sessions(self) -> Sequence[Session]: ...
+    def sessions(self) -> Sequence[Http2Session]: ...
     def flush(self) -> None: ...
     def expire(self, now: float) -> object:
         """End the calls whose deadline has passed."""
@@ -117,7 +117,7 @@ class Endpoint(Protocol):
         """Pings silent connections, and drops those that have not answered. `grpc.keepalive` has the arguments."""
 
 
-def load_implementation() -> tuple[Callable[..., Endpoint], Callable[[Any], Session]]:
+def load_implementation() -> tuple[Callable[..., Http2Endpoint], Callable[[Any], Http2Session]]:
     """Return the constructors of the binding if it is installed, else those on h2. ETCDKIT_HTTP2 forces one."""
     wanted = os.environ.get(VARIABLE, "")
     if wanted not in ("", "nghttp2", "h2"):
@@ -132,4 +132,4 @@ def load_implementation() -> tuple[Callable[..., Endpoint], Callable[[Any], Sess
                 raise
     from etcdkit.transport.http2.pure import endpoint, session
 
-    return endpoint.Endpoint, session.Session
+    return endpoint.PureEndpoint, session.PureSession

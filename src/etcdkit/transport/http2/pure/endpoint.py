@@ -11,24 +11,24 @@ if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
     from etcdkit.transport.grpc.client_call import ClientHooks
-    from etcdkit.transport.http2.pure.session import Session
+    from etcdkit.transport.http2.pure.session import PureSession
 
 # The precision of deadlines in an event loop: one timer serves all calls.
 TICK_SECONDS: Final = 0.05
 
 
 @dataclass(eq=False)
-class Endpoint:
+class PureEndpoint:
     loop: AbstractEventLoop | None
     hooks: ClientHooks
     base_headers: Sequence[tuple[bytes, bytes]]
     message_bytes_max: int
     stream_window_bytes: int
     connection_window_bytes: int
-    connected: list[Session] = field(default_factory=list, init=False)
+    connected: list[PureSession] = field(default_factory=list, init=False)
     _has_timer: bool = field(default=False, init=False)
 
-    def sessions(self) -> list[Session]:
+    def sessions(self) -> list[PureSession]:
         return list(self.connected)
 
     def flush(self) -> None:

@@ -18,18 +18,18 @@ from h2.exceptions import ProtocolError
 
 from etcdkit.transport.http2.client import CONNECTION_LOST
 from etcdkit.transport.http2.pure.connection import Connection
-from etcdkit.transport.http2.pure.stream import Stream
+from etcdkit.transport.http2.pure.stream import PureStream
 
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.call import StreamHandler
-    from etcdkit.transport.http2.pure.endpoint import Endpoint
+    from etcdkit.transport.http2.pure.endpoint import PureEndpoint
 
 # h2 visits all open streams for each new one. Thousands of new calls at once would block the event loop for seconds.
 OPENED_PER_TURN_MAX: Final = 100
 
 
-class Session:
-    def __init__(self, endpoint: Endpoint) -> None:
+class PureSession:
+    def __init__(self, endpoint: PureEndpoint) -> None:
         self.endpoint = endpoint
         self.transport: Any = None
         self.alive = False
@@ -39,9 +39,9 @@ class Session:
             stream_window_bytes=endpoint.stream_window_bytes, connection_window_bytes=endpoint.connection_window_bytes
         )
         self._next_id = 1
-        self._waiting: dict[Stream, list[tuple[bytes, bytes]]] = {}  # with their headers, in the order of their ids
-        self._open: dict[int, Stream] = {}
-        self._sending: dict[int, Stream] = {}  # the open calls that have something to send
+        self._waiting: dict[PureStream, list[tuple[bytes, bytes]]] = {}  # with their headers, in the order of their ids
+        self._open: dict[int, PureStream] = {}
+        self._sending: dict[int, PureStream] = {}  # the open calls that have something to send
         self._is_writable = True
         self._is_flush_scheduled = False
         self._has_read = False  # since the last keepalive check
@@ -52,7 +52,7 @@ class Session:
     def open_streams(self) -> int:
         return len(self._open) + len(self._waiting)
 
-    def open_calls(self) -> list[Stream]:
+    def open_calls(self) -> list[PureStream]:
         return [*self._open.values(), *self._waiting]
 
     def request(
@@ -62,10 +62,10 @@ class Session:
         handler: StreamHandler,
         message: bytes | None,
         deadline: float,
-    ) -> Stream:
+    ) -> PureStream:
         if not self.alive or self.draining or self._next_id > Connection.HIGHEST_ALLOWED_STREAM_ID:
             raise ConnectionError("the connection takes no new calls")
-        call = Stream(self, self._next_id, handler, is_unary=message is not None, deadline=deadline)
+        call = PureStream(self, self._next_id, handler, is_unary=message is not None, deadline=deadline)
         self._next_id += 2
         if message is not None:
             call.write(message)
@@ -162,13 +162,13 @@ class Session:
 
     # ---- used by the calls
 
-    def schedule(self, call: Stream) -> None:
+    def schedule(self, call: PureStream) -> None:
         """The call has something to send."""
         if call.id in self._open:
             self._sending[call.id] = call
             self._schedule_flush()
 
-    def reset_call(self, call: Stream, error: int) -> None:
+    def reset_call(self, call: PureStream, error: int) -> None:
         """End a call from our side, unless it is over."""
         if call in self._waiting:
             self.end_call(call, ErrorCodes.REFUSED_STREAM)
@@ -178,7 +178,7 @@ class Session:
             self.end_call(call, error)
             self._schedule_flush()
 
-    def end_call(self, call: Stream, error: int) -> None:
+    def end_call(self, call: PureStream, error: int) -> None:
         self._waiting.pop(call, None)
         self._open.pop(call.id, None)
         self._sending.pop(call.id, None)

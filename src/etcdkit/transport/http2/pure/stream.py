@@ -13,7 +13,7 @@ from etcdkit.transport.http2.client import BAD_FLAG, NO_ENCODING, TOO_LARGE, TRU
 if TYPE_CHECKING:
     from etcdkit.transport.grpc.call import StreamHandler
     from etcdkit.transport.http2.pure.connection import Connection
-    from etcdkit.transport.http2.pure.session import Session
+    from etcdkit.transport.http2.pure.session import PureSession
 
 # Before each message: whether it is compressed, and its size.
 PREFIX: Final = struct.Struct(">BI")
@@ -22,9 +22,9 @@ HIGH_MARK_BYTES: Final = 65536
 LOW_MARK_BYTES: Final = 16384
 
 
-class Stream:
+class PureStream:
     def __init__(
-        self, session: Session, stream_id: int, handler: StreamHandler, *, is_unary: bool, deadline: float
+        self, session: PureSession, stream_id: int, handler: StreamHandler, *, is_unary: bool, deadline: float
     ) -> None:
         self.session = session
         self.id = stream_id
