@@ -1,7 +1,7 @@
 """Random damage to the store of a stopped or running member: every answer is right, or the member exits with advice.
 
-`make damage` runs 1,000 trials. A trial's number is its seed; ETCDKIT_DAMAGE_FIRST sets the first one. Requests go to
-the JSON gateway, so that no client retries them.
+`make damage` runs 1,000 trials. A trial's number is its seed; ETCDKIT_DAMAGE_FIRST sets the first one. The layout of
+pages depends on timing, so a failed trial keeps its directory. Requests use the JSON gateway, so nothing retries them.
 """
 
 import base64
@@ -44,11 +44,11 @@ def stream(member, path, **request):
             for line in response:
                 message = json.loads(line)
                 if response.status >= 500 or (response.status == 200 and "error" in message):
-                    raise NoAnswer(message)
+                    raise NoAnswer(path, message)
                 yield message.get("result", message)
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise NoAnswer(error) from error
-    raise NoAnswer("the response has ended")
+        raise NoAnswer(path, error) from error
+    raise NoAnswer(path, "the response has ended")
 
 
 def call(member, path, **request):
@@ -234,7 +234,7 @@ def run_trial(seed, folder, copies, right):
     if not is_running:
         damage_file(data_file(folder), damage, rng, copies)
     with start(folder) as member:
-        with suppress(NoAnswer):
+        try:
             assert write_round(member, 21) == right[write_round], f"seed {seed}: wrong answer to a write"
             if is_running:
                 damage_file(data_file(folder), damage, rng, copies)
@@ -243,7 +243,8 @@ def run_trial(seed, folder, copies, right):
                     assert answer == expected, f"seed {seed}: wrong answer in {question.__name__}"
             member.kill()
             return "all answers right"
-        code = wait_until(member.process.poll, f"the exit after an error, with seed {seed}")
+        except NoAnswer as error:
+            code = wait_until(member.process.poll, f"seed {seed}: the exit after {error!r}")
     log = member.log_path.read_text(errors="replace")
     assert code > 0 and "data.mdb is " in log and "etcdutl snapshot restore" in log, f"seed {seed}: {log[-3000:]}"
     return "crash with advice" if "etcd: crashed with" in log else "exit with advice"

@@ -24,6 +24,8 @@ LMDB_DAMAGE: Final = (
     lmdb.CursorFullError,
     lmdb.PageFullError,
     lmdb.BadTxnError,
+    lmdb.BadDbiError,
+    lmdb.MapResizedError,  # only one process writes, so the meta page names a wrong size
 )
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from operator import itemgetter
 from typing import Any
 
-from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.checksum_writer import ChecksumWriter
 from etcdkit.storage.backend.long_keys import stored_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -40,7 +39,7 @@ class BackendWriter:
             is_append = bool(items) and (not cursor.last() or cursor.key() < items[0][0])
             _, added = cursor.putmulti(items, append=is_append)
         if added != len(items):
-            raise StorageError(f"backend: LMDB took {added} of {len(items)} items")
+            raise self._version.damaged(f"LMDB took {added} of {len(items)} items")
 
     def finish(self) -> None:
         """Prepare the commit. After it, call `StoreVersion.confirm_commit`."""

@@ -84,6 +84,14 @@ def test_a_received_snapshot_that_changed_on_the_disk_is_not_installed(backend, 
         import_bolt(path, tmp_path / "follower")
 
 
+@pytest.mark.parametrize("name", [b"checksums", b"authUsers"])
+def test_a_database_that_is_gone_from_lmdbs_list_is_damage(backend, name):
+    size = struct.pack("<H", len(name))
+    change_in_place(backend.version.path / "data.mdb", size + name, size + name[:-1] + b"t")
+    with pytest.raises(StoreDamaged):
+        backend.hash()
+
+
 def test_an_outdated_record_is_not_served(backend):
     backend.put(AUTH_USERS, b"alice", b"new password")
     backend.end_entry(2, 1)
