@@ -59,7 +59,7 @@ def start_member(folder: Path, name: str, binary: Path, flags: list[str]) -> Run
 
 @pytest.mark.parametrize(
     ("chapter", "whose"),
-    [("v2 discovery", "real 3.4"), ("A token in v2 keys", "ours"), ("v3 discovery", "ours")],
+    [("v2 discovery", "real 3.4"), ("v2 discovery", "ours"), ("v3 discovery", "ours")],
 )
 def test_three_members_found_a_cluster(service: RunningEtcd, tmp_path: Path, chapter: str, whose: str) -> None:
     binary = ours_binary("etcd") if whose == "ours" else need("etcd34", find_etcd34)

@@ -7,7 +7,7 @@ from typing import Final
 from etcdkit.cli.common.flags import INT, STRING, CommandFlag
 
 USAGE_FLAGS: Final = (
-    CommandFlag("delimiter", STRING, "/", "what separates the parts of a key"),
-    CommandFlag("depth", INT, "1", "parts after the prefix that make a row"),
-    CommandFlag("limit", INT, "50", "most rows; the smaller ones are added up in one (0: all rows)"),
+    CommandFlag("delimiter", STRING, "/", "separator between key segments"),
+    CommandFlag("depth", INT, "1", "number of segments after the prefix to group by"),
+    CommandFlag("limit", INT, "50", "maximum rows; one more row totals the rest (0: all rows)"),
 )

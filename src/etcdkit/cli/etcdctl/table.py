@@ -111,7 +111,7 @@ LEASE: Final = Command(
     "Grant, renew, inspect and revoke leases",
     children=(
         Command("grant", "<ttl>", "Creates a lease", module="lease", function="run_grant"),
-        Command("revoke", "<leaseID>", "Ends a lease and deletes its keys", module="lease", function="run_revoke"),
+        Command("revoke", "<leaseID>", "Revokes a lease and deletes its keys", module="lease", function="run_revoke"),
         Command(
             "timetolive",
             "<leaseID> [options]",
@@ -173,19 +173,19 @@ MEMBER: Final = Command(
         Command(
             "add",
             "<memberName> [options]",
-            "Makes a new member known, which is started afterwards",
+            "Adds a member; start it afterwards",
             flags=(
                 CommandFlag("learner", BOOL, "false", "the member follows and does not vote until it is promoted"),
-                CommandFlag("peer-urls", STRING, "", "where the other members will reach it (comma separated)"),
+                CommandFlag("peer-urls", STRING, "", "the member's advertised peer URLs (comma separated)"),
             ),
             module="member",
             function="run_add",
         ),
-        Command("remove", "<memberID>", "Takes a member out", module="member", function="run_remove"),
+        Command("remove", "<memberID>", "Removes a member", module="member", function="run_remove"),
         Command(
             "update",
             "<memberID> [options]",
-            "Changes where the other members reach a member",
+            "Updates a member's peer URLs",
             flags=(CommandFlag("peer-urls", STRING, "", "its peer URLs from now on (comma separated)"),),
             module="member",
             function="run_update",
@@ -202,7 +202,7 @@ MEMBER: Final = Command(
         Command(
             "promote",
             "<memberID>",
-            "Lets a learner vote",
+            "Promotes a learner to a voting member",
             details="A learner that has not caught up with the leader is refused.",
             module="member",
             function="run_promote",
@@ -213,7 +213,7 @@ MEMBER: Final = Command(
 DOWNGRADE: Final = Command(
     "downgrade",
     "<TARGET_VERSION>",
-    "Let the cluster go back by one minor version",
+    "Downgrade the cluster by one minor version",
     children=(
         Command(
             "validate",
@@ -245,14 +245,14 @@ ROOT: Final = Command(
         Command(
             "txn",
             "[options]",
-            "Does several things as one step, if comparisons hold",
+            "Runs a transaction",
             flags=(CommandFlag("interactive", BOOL, "false", "prompt for each part", "i"),),
             module="txn",
         ),
         Command(
             "compaction",
             "[options] <revision>",
-            "Forgets the history before a revision",
+            "Compacts the history before a revision",
             flags=(CommandFlag("physical", BOOL, "false", "wait until the old revisions are off the disk"),),
             module="compaction",
         ),
@@ -267,7 +267,9 @@ ROOT: Final = Command(
         ),
         DEFRAG,
         ENDPOINT,
-        Command("move-leader", "<transferee-member-id>", "Makes another member the leader", module="move_leader"),
+        Command(
+            "move-leader", "<transferee-member-id>", "Transfers leadership to another member", module="move_leader"
+        ),
         Command(
             "watch",
             "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
@@ -315,7 +317,7 @@ ROOT: Final = Command(
         Command(
             "usage",
             "[options] [prefix]",
-            "Shows which prefixes fill the store",
+            "Shows storage usage by prefix",
             details="It reads all values below the prefix, at one revision. Sizes are of keys and values together.",
             flags=USAGE_FLAGS,
             module="usage",
@@ -327,7 +329,7 @@ ROOT: Final = Command(
             "Shows the busiest clients and prefixes of the last minute",
             flags=(
                 CLUSTER_FLAG,
-                CommandFlag("depth", INT, "2", "folders of a prefix, at most 4"),
+                CommandFlag("depth", INT, "2", "key segments per prefix, at most 4"),
                 CommandFlag("limit", INT, "10", "rows of each list, at most 100"),
                 CommandFlag("sort-by", STRING, "requests", "requests or bytes"),
             ),

@@ -32,7 +32,7 @@ USER: Final = Command(
                     "interactive", BOOL, "true", "ask for the password twice; otherwise read one word from stdin"
                 ),
                 CommandFlag("new-user-password", STRING, "", "the password"),
-                CommandFlag("no-password", BOOL, "false", "a user who can only come with a certificate"),
+                CommandFlag("no-password", BOOL, "false", "create a user who authenticates only by certificate"),
             ),
             module="user",
             function="run_add",

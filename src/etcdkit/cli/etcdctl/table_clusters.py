@@ -70,10 +70,10 @@ CHECK: Final = Command(
 DOCTOR: Final = Command(
     "doctor",
     "[options]",
-    "Finds problems of a cluster, and names the commands that mend them",
+    "Diagnoses a cluster, and suggests commands to fix its problems",
     details="""It asks all members, and changes nothing. The exit code is 0 if each check ran and passed,
 1 with warnings, and 2 if a finding is critical or the cluster cannot be examined.""",
-    flags=(CommandFlag("skip", STRINGS, "", "checks whose findings you accept, such as authentication,quorum"),),
+    flags=(CommandFlag("skip", STRINGS, "", "checks to skip, such as authentication,quorum"),),
     module="doctor",
     is_addition=True,
 )

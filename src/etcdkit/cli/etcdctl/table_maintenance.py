@@ -15,7 +15,7 @@ DEFRAG_FLAGS: Final = (
     CommandFlag("data-dir", STRING, "", "first, the data directory of a stopped member"),
     CommandFlag("rolling", BOOL, "false", "with --cluster: the leader last, and only while all members are healthy"),
     CommandFlag("min-free", STRING, "0", "with --rolling: skip members with less free space (10%, 200MB)"),
-    CommandFlag("disarm", BOOL, "false", "with --rolling: disarm the alarms NOSPACE afterwards"),
+    CommandFlag("disarm", BOOL, "false", "with --rolling: disarm NOSPACE alarms afterwards"),
 )
 
 DEFRAG_DETAILS: Final = """A member does not answer while it works on this. With --rolling the next one begins only when
@@ -24,7 +24,7 @@ all members are healthy again; the first failure ends the command."""
 DEFRAG: Final = Command(
     "defrag",
     "",
-    "Gives unused space of members back",
+    "Defragments members to reclaim unused space",
     details=DEFRAG_DETAILS,
     flags=DEFRAG_FLAGS,
     module="defrag",
@@ -32,14 +32,10 @@ DEFRAG: Final = Command(
 
 # One of them turns the file of `snapshot save` into a folder.
 BACKUP_FLAGS: Final = (
-    CommandFlag("every", DURATION, "0s", "save into a folder, again and again, with this time between two archives"),
-    CommandFlag("keep", INT, "0", "save into a folder, and remove all but so many archives afterwards (0: none)"),
-    CommandFlag(
-        "incremental", BOOL, "false", "save into a folder only what is new since the last archive, with its times"
-    ),
-    CommandFlag(
-        "full-every", DURATION, "24h", "the time between two full archives, with --incremental or from a timer"
-    ),
+    CommandFlag("every", DURATION, "0s", "save archives into a folder at this interval"),
+    CommandFlag("keep", INT, "0", "save into a folder, and retain only this many archives (0: all)"),
+    CommandFlag("incremental", BOOL, "false", "save incremental archives into a folder, for point-in-time recovery"),
+    CommandFlag("full-every", DURATION, "24h", "interval between full archives, with --incremental or from a timer"),
     CommandFlag("after-save", STRING, "", "save into a folder, and run this program with the path of each new archive"),
     CommandFlag(
         "metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"
@@ -56,7 +52,7 @@ emptied, its old archives are not removed early, and the last of them never."""
 SNAPSHOT: Final = Command(
     "snapshot",
     "<subcommand>",
-    "Save and inspect snapshots, and begin with one",
+    "Save, inspect and restore snapshots",
     children=(
         Command(
             "save",

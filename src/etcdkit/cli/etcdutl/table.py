@@ -25,7 +25,7 @@ REVISION_FLAG: Final = CommandFlag("revision", INT, "0", "as of this revision (0
 POINT_FLAGS: Final = (
     CommandFlag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
     CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision (0: the last one)"),
-    CommandFlag("history", INT, "0", "from a folder of archives: this history, as `snapshot ls` numbers them"),
+    CommandFlag("history", INT, "0", "from a folder of archives: this timeline, as numbered by `snapshot ls`"),
 )
 
 # Our own: they look into archives.
@@ -33,7 +33,7 @@ ARCHIVE_COMMANDS: Final = (
     Command(
         "verify",
         "<filename>...",
-        "Reads all of a snapshot: hash, pages, revisions, leases, users, roles",
+        "Verifies a snapshot: hash, pages, revisions, leases, users, roles",
         flags=(SKIP_HASH_CHECK,),
         module="archive",
         function="run_verify",
@@ -41,7 +41,7 @@ ARCHIVE_COMMANDS: Final = (
     Command(
         "ls",
         "<filename> [prefix]",
-        "Lists the keys in a snapshot, or the histories in a folder of archives",
+        "Lists the keys in a snapshot, or the timelines in a folder of archives",
         flags=(
             REVISION_FLAG,
             CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
@@ -52,7 +52,7 @@ ARCHIVE_COMMANDS: Final = (
     Command(
         "get",
         "<filename> <key>",
-        "Prints a value in a snapshot, those of Kubernetes as text",
+        "Prints a value from a snapshot, decoding Kubernetes objects",
         flags=(REVISION_FLAG, CommandFlag("raw", BOOL, "false", "print the value as it is stored")),
         module="archive",
         function="run_get",
@@ -70,7 +70,7 @@ ARCHIVE_COMMANDS: Final = (
 SNAPSHOT: Final = Command(
     "snapshot",
     "",
-    "Inspect snapshots, and begin with one",
+    "Inspect and restore snapshots",
     children=(
         Command(
             "save",
@@ -98,7 +98,7 @@ SNAPSHOT: Final = Command(
         Command(
             "usage",
             "<filename> [prefix] [options]",
-            "Shows which prefixes fill a snapshot or a stopped member, and the share of old revisions",
+            "Shows storage usage by prefix, including old revisions, of a snapshot or a stopped member",
             flags=USAGE_FLAGS,
             module="usage",
         ),
@@ -140,7 +140,7 @@ DIRECTORY_COMMANDS: Final = (
     Command(
         "export-data-dir",
         "<new directory>",
-        "Makes a data directory for Go's etcd from that of a stopped member",
+        "Exports a stopped member's data directory for upstream etcd",
         flags=(DATA_DIR, WAL_DIR),
         module="export_data_dir",
         required=("data-dir",),
@@ -156,7 +156,7 @@ DIRECTORY_COMMANDS: Final = (
     Command(
         "migrate",
         "",
-        "Makes the database of a stopped member fit for another version of etcd",
+        "Migrates a stopped member's database to another etcd version",
         flags=(
             DATA_DIR,
             CommandFlag("target-version", STRING, "", "that version, as X.Y; at least 3.5"),
@@ -175,7 +175,7 @@ ROOT: Final = Command(
         Command(
             "defrag",
             "",
-            "Gives unused space of a stopped member back",
+            "Defragments a stopped member to reclaim unused space",
             flags=(CommandFlag("data-dir", STRING, "", "Required. Data directory of the stopped member"),),
             module="defrag",
             required=("data-dir",),

@@ -40,7 +40,7 @@ GATES: Final[Mapping[str, Gate]] = {
         "Admit the revocation of a lease while up to 10,000 committed entries are not applied, instead of 5,000.",
     ),
     "StopGRPCServiceOnDefrag": Gate(
-        ALPHA, "stop_grpc_service_on_defrag", "No effect: service goes on during a defragmentation."
+        ALPHA, "stop_grpc_service_on_defrag", "No effect: etcdkit keeps serving during defragmentation."
     ),
     "TxnModeWriteWithSharedBuffer": Gate(
         BETA, "txn_mode_write_with_shared_buffer", "No effect: transactions always read the one live buffer."
