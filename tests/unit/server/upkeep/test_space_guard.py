@@ -70,7 +70,7 @@ def test_far_below_the_quota_nothing_is_removed(tmp_path: Path) -> None:
     ("size", "count", "is_compacted", "advice"),
     [
         (1_000_000, 5, False, "last 1000 revisions, which are kept, fill it: run `etcdctl compaction 6`"),
-        (5_000, KEPT_REVISIONS + 10, False, "last 1000 revisions, which are kept, fill it"),
+        (5_000, KEPT_REVISIONS + 2, False, "last 1000 revisions, which are kept, fill it"),
         (1_000_000, 5, True, "there is no history left to remove: delete keys"),
     ],
 )
