@@ -1,6 +1,5 @@
 """Gives the documentation site the pages that do not lie in docs/ (a hook of mkdocs, see mkdocs.yml).
 
-    README.md                                  the first page
     every file that a page links to            a page of its own: Markdown as it is, code as code
     the public names of the Python packages    reference/python.md, from their docstrings
 

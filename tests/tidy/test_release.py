@@ -10,11 +10,14 @@ from etcdkit.base.version import RELEASE
 from tools.compiled import REPOSITORY
 
 
-def test_the_changelog_has_this_release_and_short_sections() -> None:
+def test_the_changelog_has_this_release_and_security_and_data_fixes_first() -> None:
     sections = [text.strip().splitlines() for text in (REPOSITORY / "CHANGELOG.md").read_text().split("\n## ")[1:]]
 
     assert RELEASE in [lines[0] for lines in sections]
-    assert [lines[0] for lines in sections if len(lines) > 25] == []
+    order = ["Security fixes", "Data fixes", "Changed", "New", "Other fixes"]
+    for lines in sections:
+        headings = [line.removeprefix("### ") for line in lines if line.startswith("### ")]
+        assert headings == sorted(headings, key=order.index)
 
 
 def test_the_workflows_name_targets_that_exist() -> None:
