@@ -101,6 +101,8 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     guest.wait_until("systemctl show --property=NRestarts etcd | grep =1 && systemctl is-active etcd")
     assert ctl(guest, "get key") == "key\nsaved"
 
+    # The random delay of up to five minutes would begin again after the change of the clock.
+    guest.run("sed -i /^RandomizedDelaySec=/d etcd-backup.timer")
     guest.run(INSTALL_BACKUPS + "chown etcd-backup /etc/etcd/backup.key; date --set '7 hours'")
     guest.wait_until("test -e /var/lib/etcd-backup/etcd_backup.prom")
     metrics = guest.run("setpriv --reuid=nobody cat /var/lib/etcd-backup/etcd_backup.prom")
