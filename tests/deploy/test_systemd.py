@@ -111,7 +111,7 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     guest.run("systemctl disable --now etcd-backup.timer; systemctl enable --now etcd-archive")
     guest.wait_until("test -s /var/lib/etcd-archive/times.journal")
     ctl(guest, "put key later")
-    guest.run("systemctl stop etcd etcd-archive")
+    guest.run("systemctl stop etcd; systemctl stop etcd-archive")
     assert guest.run("systemctl --failed --no-legend") == ""
     assert guest.run("/opt/etcdkit/bin/etcdutl snapshot get /var/lib/etcd-archive/*-2-3.db key").endswith("later")
 
