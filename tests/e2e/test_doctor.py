@@ -30,6 +30,7 @@ from etcdkit.testing.ports import free_port
 from etcdkit.testing.target import Target
 from tests.certificates import Authority
 from tests.clients.machine import go_etcd
+from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.slow_disk import slow_disk
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
@@ -130,9 +131,7 @@ def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(execut
         assert found["may_fail"] == 0
         assert found["members"]["text"].startswith(f"Member {damaged.name} does not answer at ")
 
-        for path in damaged._data_directory.glob("member/s*/**/*"):
-            if path.is_file() and b"the-right-value" in (content := path.read_bytes()):
-                path.write_bytes(content.replace(b"the-right-value", b"the-wrong-value"))
+        replace_in_store(damaged._data_directory, b"the-right-value", b"the-wrong-value")
         damaged.start()
         found = report(cluster, ["hashes"], SPEED, until=is_complete)
         monkeypatch.chdir(tmp_path)
@@ -290,7 +289,7 @@ def test_the_end_of_a_certificate_is_read_as_a_library_reads_it(tmp_path, days):
         noted = pem.replace(b"-----\n", b"-----\nComment: " + note + b"\n\n", 1)
         assert find_first_expiry(later + noted) == find_first_expiry(later)
     der = certificate.public_bytes(Encoding.DER)
-    assert {cut.expiry for length in range(len(der)) if (cut := read_der(der[:length]))} == {read_der(der).expiry}
+    assert not any(read_der(der[:length]) for length in range(len(der)))
 
 
 def test_the_alarm_corrupt_stays_until_the_operator_disarms_it():

@@ -20,6 +20,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.testing.member import describe
 from tests.certificates import Authority
+from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.slow_disk import slow_disk
 from tests.e2e.test_doctor import PATIENT, ctl
 from tests.ours import ours_binary
@@ -175,9 +176,7 @@ def test_a_member_with_another_user_at_the_same_auth_revision():
         wait_until(lambda: not examine(client, "hashes"), "both members have the user")
         client.maintenance.defragment(damaged.endpoint)  # It commits the store.
         damaged.kill()
-        for path in damaged._data_directory.glob("member/store/**/*"):
-            if path.is_file():
-                path.write_bytes(path.read_bytes().replace(b"the-right-user", b"the-wrong-user"))
+        replace_in_store(damaged._data_directory, b"the-right-user", b"the-wrong-user")
         damaged.start()
 
         assert sorted(paste(find(client, "hashes", "different users")).split()) == ["the-right-user", "the-wrong-user"]

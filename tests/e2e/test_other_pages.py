@@ -105,7 +105,8 @@ def terminal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Terminal]:
         yield lambda commands, folder: type_commands(commands, shell, folder, environment, PAGE)[0]
 
 
-@pytest.mark.parametrize("page", blocks_without_test())
+# The v2 page is last, because it leaves users in the cluster that a backup warns about.
+@pytest.mark.parametrize("page", sorted(blocks_without_test(), key=lambda page: page.endswith("v2-api.md")))
 def test_a_page_can_be_typed(page: str, terminal: Terminal, tmp_path: Path) -> None:
     turns = [(BEFORE.get(page, ""), "...")]
     for block in blocks_without_test()[page]:

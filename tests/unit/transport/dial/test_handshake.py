@@ -40,6 +40,7 @@ def port(folder):
     pair = Authority(folder, "ca").issue("server", common_name="localhost", hosts=["127.0.0.1"])
     Authority(folder, "other")
     port, log = free_port(), folder / "log"
+    log.touch()  # the member's process may open it after our first read
     program = f"{TRUSTSTORE}; from etcdkit.cli.programs import etcd; etcd()"
     urls = [f"--{kind}-client-urls=https://127.0.0.1:{port}" for kind in ("listen", "advertise")]
     flags = [*urls, f"--listen-peer-urls=http://127.0.0.1:{free_port()}", *pair.flags()]
