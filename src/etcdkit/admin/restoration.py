@@ -9,13 +9,14 @@ import os
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Final, SupportsIndex
 
 from etcdkit.admin.access import DEFAULT_LOG, AdminLog
 from etcdkit.admin.advice import check_not_left_behind, report_of
 from etcdkit.admin.arguments import naming_arguments
 from etcdkit.admin.errors import AdminError, InvalidDatabase, InvalidSetting, reason_of
 from etcdkit.admin.point_in_time import PointInTime, check_is_whole, snapshot_at
+from etcdkit.base.file_digest import has_digest, matches_digest
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.urls import UrlError, parse_urls
 from etcdkit.embed.settings.config import Config
@@ -90,6 +91,8 @@ def restore(
     source, data_dir = str(source), str(data_dir)
     if not data_dir:
         raise ValueError("data_dir must not be empty")
+    if settings.bump_revision and not isinstance(settings.bump_revision, SupportsIndex):
+        raise InvalidSetting("bump_revision must be an integer")
     if settings.bump_revision < 0:
         raise InvalidSetting("bump_revision must not be negative")
     if point is None:
@@ -106,7 +109,13 @@ def restore(
         report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
         log.step("restored snapshot", places)
     report.uncertain += archive_log.warnings
+    if settings.skip_hash_check and os.path.isfile(source) and not _is_verified(Path(source)):
+        report.uncertain.append("all keys: the snapshot has no hash, or does not match it")
     return report
+
+
+def _is_verified(snapshot: Path) -> bool:
+    return has_digest(snapshot) and matches_digest(snapshot)
 
 
 def _plan(settings: RestoreSettings) -> NewCluster:

@@ -16,6 +16,7 @@ def restore(**settings):
         (restore, {"initial_cluster": "default=http://127.0.0.1:1"}, "initial_cluster has", "--initial-cluster has"),
         (restore, {"name": "other"}, "local name", "local name"),
         (restore, {"bump_revision": -1}, "bump_revision", "negative"),
+        (restore, {"bump_revision": 1e9}, "bump_revision", "integer"),
         (admin.PointInTime, {"revision": -1}, "point.revision", "--revision"),
         (admin.PointInTime, {"at": "noon"}, "`at` must be a datetime", "datetime"),
         (admin.BackupSettings, {"keep": -1}, "full_every and keep", "--full-every and --keep"),

@@ -65,3 +65,27 @@ def test_a_program_saves_stops_restores_and_examines(is_ours, tmp_path, capfd):
     with pytest.raises(ValueError, match="must not be empty"):
         admin.restore(folder, "", point=admin.PointInTime())
     assert capfd.readouterr() == ("", "") and signal.getsignal(signal.SIGTERM) == handler
+
+
+@pytest.fixture
+def snapshot(tmp_path):
+    with EtcdServer() as server, server.client(timeout=PATIENCE_SECONDS) as client:
+        client.put("key", "the-right-value")
+        admin.save_archives(client, tmp_path / "archives")
+    (path,) = tmp_path.glob("archives/*.db")
+    return path
+
+
+def test_a_restore_that_ignores_a_wrong_hash_is_not_complete(snapshot, tmp_path):
+    settings = admin.RestoreSettings(skip_hash_check=True)
+    assert admin.restore(snapshot, tmp_path / "right", settings).is_complete
+
+    snapshot.write_bytes(snapshot.read_bytes().replace(b"the-right-value", b"the-wrong-value"))
+
+    assert not admin.restore(snapshot, tmp_path / "wrong", settings).is_complete
+
+
+def test_a_bump_beyond_the_last_revision_is_refused(snapshot, tmp_path):
+    with pytest.raises(admin.AdminError, match="cannot bump revision 2"):
+        admin.restore(snapshot, tmp_path / "data", admin.RestoreSettings(bump_revision=2**63 - 1))
+    assert not (tmp_path / "data/member").exists()

@@ -49,6 +49,7 @@ from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 
 FIRST_TERM: Final = 1
+REVISION_MAX: Final = 2**63 - 1
 
 
 class ArchiveRefused(Exception):
@@ -131,6 +132,8 @@ def _write_database(
     if bump_revision:
         latest = find_newest_revision(source)
         raised = latest + bump_revision
+        if raised >= REVISION_MAX:
+            raise StorageError(f"cannot bump revision {latest} by {bump_revision}: revisions end at {REVISION_MAX}")
         on_bump(latest, raised)
         source = RaisedSource(source, raised)
         known[meta.SCHEDULED_COMPACT_REVISION] = encode_revision(raised, 0)
