@@ -51,18 +51,19 @@ class ValueCache:
 
     def _get_mixed(self, keys: Sequence[bytes], fetch: Fetch) -> list[bytes | None]:
         young, old = self._young, self._old
-        known = {key: young[key] if key in young else old[key] for key in keys if key in young or key in old}
-        missing = [key for key in keys if key not in known]
-        fetched = fetch(missing)
-        if len(fetched) < len(missing):
-            keys = keys[: keys.index(missing[len(fetched)])]
-        found = dict(zip(missing, fetched, strict=False))
-        for key in keys:
-            if key not in young:
-                value = known[key] if key in known else found[key]
-                if value is not None:
-                    self._add(key, value)
-        return [known[key] if key in known else found[key] for key in keys]
+        values = [young[key] if key in young else old.get(key) for key in keys]
+        fetched = fetch([keys[at] for at, value in enumerate(values) if value is None])
+        used = 0
+        for at, key in enumerate(keys):
+            value = values[at]
+            if value is None:
+                if used == len(fetched):
+                    return values[:at]
+                value = values[at] = fetched[used]
+                used += 1
+            if value is not None and key not in young:
+                self._add(key, value)
+        return values
 
     def _add(self, key: bytes, value: bytes) -> None:
         if self._young_bytes >= self._limit:
