@@ -125,17 +125,24 @@ class DatabaseState:
 
 def find_states(data_dir: DataDir) -> Iterator[DatabaseState]:
     """Yield the states of a directory, ours first. Each is read completely, to find out what it lacks."""
+    verified: list[DatabaseState] = []
     for path in _version_files(data_dir.store):
-        yield from _read_store(path)
+        for state in _read_store(path):
+            yield state
+            if state.has_checksums and buckets.KEY not in state.unverified:
+                verified.append(state)
     for path in [data_dir.db, data_dir.imported_db, *sorted(data_dir.snap.glob("*.snap.db"), reverse=True)]:
         summary = _Summary()
         try:
             _read_bolt(path, summary.take)
         except StorageError:
             continue  # absent, or damaged
+        read = partial(_read_bolt, path)
+        if verified and path == data_dir.imported_db:
+            read = partial(_read_corrected, path, summary.newest, verified[0])
         yield DatabaseState(
             name=str(path),
-            read=partial(_read_bolt, path),
+            read=read,
             index=summary.index,
             revision=summary.revision,
             member_ids=summary.member_ids,
@@ -252,6 +259,17 @@ def _read_states(walk: Walk, path: Path, states: list[Roots], gaps: list[Gap], t
         walk(file, states[0], take_intact)
     finally:
         file.close()
+
+
+def _read_corrected(imported: Path, newest: bytes, store: DatabaseState, take: Take) -> None:
+    """Give the items of an imported file, which has no checksums, and then the store's copies of its revisions."""
+
+    def take_copy(bucket: Bucket, key: bytes, value: bytes) -> None:
+        if bucket == buckets.KEY and key <= newest:
+            take(bucket, key, value)
+
+    _read_bolt(imported, take)
+    store.read(take_copy)
 
 
 def _read_bolt(path: Path, take: Take) -> None:
