@@ -151,6 +151,24 @@ def test_other_scripts_give_the_data_that_upstream_would_serve(host, script, ser
     assert not (host.member / "snap/db").exists()
 
 
+@pytest.mark.parametrize("flag", ["--name=default", "--auto-join"])
+def test_folders_that_are_mounted_late_get_their_store_back(host, flag):
+    host.flags.append(flag)
+    host.swap("real")
+    host.shell("mkdir volume; mv $M/snap $M/wal volume; mkdir $M/snap $M/wal")
+    assert host.swap("meanwhile") is None  # as upstream
+    host.shell("rm -r $M/snap $M/wal; mv volume/* $M; mv $M/replaced-* .")
+
+    with pytest.raises(RuntimeError, match="does not belong to"):
+        host.swap("")
+    for command in ("snapshot restore data", "export-data-dir new --data-dir data"):
+        host.shell(f"{ours_binary('etcdutl')} {command} 2>&1 | grep 'does not belong to'")
+
+    host.shell("mv replaced-* $M")
+    assert host.swap("new") == "real"
+    assert host.swap("") == "new"
+
+
 def test_a_db_of_another_member_is_refused(host, tmp_path):
     (tmp_path / "other").mkdir()
     Host(tmp_path / "other").swap("foreign", reference_binary("etcd"))
@@ -163,3 +181,18 @@ def test_a_db_of_another_member_is_refused(host, tmp_path):
         host.swap("")
     host.shell("rm $M/snap/db")
     assert host.swap("") == "own"
+
+
+def test_a_rescue_from_the_imported_file_prefers_the_verified_records_of_the_store(host):
+    host.restore_after_mistake(reference_binary("etcdutl"))
+    host.shell(REPLACE)
+    with host.serving() as client:
+        client.put("later", "written-later")
+        client.maintenance.defragment(f"127.0.0.1:{host.ports['client_port']}")  # no older state remains
+    host.shell("sed -i s/written-later/written-LATER/ $M/store/*/data.mdb; sed -i s/good/GOOD/ $M/snap/db.imported")
+
+    host.shell(f"mv data old; {ours_binary('etcdutl')} snapshot restore old --data-dir data >report 2>&1")
+
+    assert "db.imported" in (host.folder / "report").read_text()
+    with host.serving() as client:
+        assert (client.get("k").text, client.get("later").text) == ("good", "written-later")

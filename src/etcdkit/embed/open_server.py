@@ -122,6 +122,7 @@ def open_files(
     # After a failure, the backend is closed, then a new store is removed, and only then the log is unlocked.
     with ExitStack() as locked, ExitStack() as made, ExitStack() as opened:
         locked.callback(recovered.wal.discard if recovered.is_new else recovered.wal.close)
+        data_dir.check_store_belongs()
         check_same_cluster(recovered, identity.cluster_id)
         had_store = has_store(folders.member)
         if not had_store:

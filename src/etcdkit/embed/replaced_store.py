@@ -1,6 +1,6 @@
 """Moves the store aside if a script has replaced or emptied `member/snap` and `member/wal`.
 
-Upstream has only these two folders, so scripts for it leave `member/store` behind. Each start leaves two empty marks.
+Upstream has only these two folders, so scripts for it leave `member/store` behind. Each start leaves two marks.
 The one in the store says that `snap/db` was gone then, so any such file is new. The one in `snap` keeps that folder
 from being empty, so a reset differs from a log that is lost or not mounted yet.
 
@@ -13,24 +13,30 @@ from being empty, so a reset differs from a log that is lost or not mounted yet.
     any or none         any other new db                         stays, and the start is refused
     all other cases                                              stays, and the start compares it with the log
 
-Nothing is deleted. The store is moved last, so the next start completes an interrupted move.
+Volumes that are not mounted yet look like emptied folders. So both marks hold one random ID. When the real `snap`
+returns, the store with its ID returns, too. A store with another ID is never used: its indexes may fit by chance.
+
+No data is deleted. The store is moved last, so the next start completes an interrupted move.
 """
 
 from __future__ import annotations
 
 import logging
+import secrets
+import shutil
 import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.base.files import sync_directory
+from etcdkit.base import system
+from etcdkit.base.files import open_private, sync_directory
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile
 from etcdkit.pb.etcdserver_pb2 import Metadata
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.repair.data_dir import DataDir, read_mark
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.snap.snapshotter import snap_file_name
@@ -39,8 +45,6 @@ from etcdkit.storage.wal.files import make_directory, storage_errors
 from etcdkit.storage.wal.names import list_segments
 from etcdkit.storage.wal.reader import read_contents
 
-SNAP_MARK: Final = "keys-are-in-store"
-STORE_MARK: Final = "marked"
 # No leader has this term: the first election is for term 2.
 RESTORE_TERM: Final = 1
 
@@ -55,24 +59,38 @@ class _Log(NamedTuple):
 
 def write_marks(data_dir: DataDir) -> None:
     """Mark a directory whose store and log have passed the checks of a start."""
+    mark_id = read_mark(data_dir.store_mark) or read_mark(data_dir.snap_mark) or secrets.token_hex(16).encode()
     # A full disk must not stop the start. Without marks, a replaced directory is refused instead of recognized.
     with suppress(OSError):
-        for mark in (data_dir.snap / SNAP_MARK, data_dir.store / STORE_MARK):
-            if not mark.exists():
-                mark.touch(mode=0o600)
-                sync_directory(mark.parent)
+        for mark in (data_dir.snap_mark, data_dir.store_mark):
+            if not read_mark(mark):
+                _write_mark(mark, mark_id)
+
+
+def _write_mark(mark: Path, mark_id: bytes) -> None:
+    unfinished = mark.with_suffix(".new")
+    try:
+        with open(unfinished, "wb", opener=open_private) as file:
+            file.write(mark_id)
+            file.flush()
+            system.fsync(file.fileno())
+        unfinished.replace(mark)
+    finally:
+        unfinished.unlink(missing_ok=True)
+    sync_directory(mark.parent)
 
 
 def set_aside_replaced_store(data_dir: DataDir, log: logging.Logger) -> None:
     """Apply the table above, before a start reads anything else. Raise StorageError."""
     with storage_errors(f"cannot prepare {data_dir.member}"):
-        is_marked = (data_dir.store / STORE_MARK).exists()
+        _bring_back_store(data_dir, log)
+        is_marked = data_dir.store_mark.exists()
         has_log = bool(list_segments(str(data_dir.wal)))
         if not data_dir.db.exists():
             if is_marked and not has_log and _is_emptied(data_dir.snap):
                 _set_aside(data_dir, None, log)
             return
-        traces = (data_dir.store / "current", data_dir.snap / SNAP_MARK, data_dir.member / FILE_NAME)
+        traces = (data_dir.store / "current", data_dir.snap_mark, data_dir.member / FILE_NAME)
         if not is_marked and not any(path.exists() for path in traces):
             return  # only upstream or a restore has written here
         index, term = read_position(data_dir.db)
@@ -137,12 +155,50 @@ def _set_aside(data_dir: DataDir, found: _Log | None, log: logging.Logger) -> No
     if not old:
         return
     with data_dir.lock():
-        prefix = time.strftime("replaced-%Y%m%dT%H%M%SZ-", time.gmtime())
-        aside = DataDir(Path(tempfile.mkdtemp(prefix=prefix, dir=data_dir.member)))
-        make_directory(str(aside.snap))
-        for path in old:
-            path.rename(aside.member / path.relative_to(data_dir.member))
-        for folder in (aside.snap, aside.member, aside.path, data_dir.member):
-            sync_directory(folder)
-    text = "member/snap was replaced or emptied; moved the old store aside. Delete it when you no longer need it"
-    log_warn(log, text, path=str(aside.path))
+        if data_dir.snap_mark.exists():  # it would bring the old store back
+            data_dir.snap_mark.unlink()
+            sync_directory(data_dir.snap)
+        aside = _make_aside(data_dir)
+        _move(old, data_dir, aside)
+    log_warn(
+        log,
+        "member/snap was replaced or emptied; moved the old store aside. If a volume is not mounted yet, "
+        "keep that store: stop the member, mount the volume, and start again",
+        path=str(aside.path),
+    )
+
+
+def _bring_back_store(data_dir: DataDir, log: logging.Logger) -> None:
+    """If the store of this `member/snap` was moved aside, exchange the current store for it."""
+    wanted = read_mark(data_dir.snap_mark)
+    if wanted in (b"", read_mark(data_dir.store_mark)):
+        return
+    for earlier in map(DataDir, sorted(data_dir.member.glob("replaced-*"), reverse=True)):
+        if read_mark(earlier.store_mark) == wanted:
+            with data_dir.lock():
+                aside = _make_aside(data_dir)
+                if data_dir.has_store:  # otherwise this completes an interrupted exchange
+                    _move([data_dir.member / FILE_NAME, data_dir.store], data_dir, aside)
+                _move([earlier.member / FILE_NAME, earlier.store], earlier, data_dir)
+            text = "an earlier member/snap is back; moved its store back, and what was written meanwhile aside"
+            log_warn(log, text, path=str(aside.path))
+            return
+
+
+def _make_aside(data_dir: DataDir) -> DataDir:
+    prefix = time.strftime("replaced-%Y%m%dT%H%M%SZ-", time.gmtime())
+    aside = DataDir(Path(tempfile.mkdtemp(prefix=prefix, dir=data_dir.member)))
+    make_directory(str(aside.snap))
+    return aside
+
+
+def _move(paths: list[Path], source: DataDir, target: DataDir) -> None:
+    """Move those of `paths` that exist to the same place in `target`."""
+    for path in paths:
+        moved = target.member / path.relative_to(source.member)
+        if path.is_file():
+            shutil.move(path, moved)  # `snap` may be on another file system
+        elif path.exists():
+            path.rename(moved)
+    for folder in (target.snap, target.member, target.path, source.member):
+        sync_directory(folder)

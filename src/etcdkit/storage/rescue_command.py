@@ -17,6 +17,6 @@ def rescue_hint(store: Path) -> str:
     """Return a sentence with the command, for an error of the store of a member: `<data directory>/member/store`."""
     command = rescue_command(store.parent.parent)
     return (
-        "If other members of the cluster work, remove this one and add it anew. Else this makes a new cluster of one "
-        f"member from all that is left: {command}"
+        "If other members of the cluster work, remove this one and add it anew. Else this (plus --from-wal-dir, if "
+        f"the member has a --wal-dir) makes a new cluster of one member from all that is left: {command}"
     )

@@ -168,7 +168,7 @@ def check_backend(recovered: Recovered, backend: ServerBackend) -> None:
         raise LogRefused(
             f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: they do "
             "not belong together, or the log was lost. If you have put back an older log on purpose, move member/store "
-            "away"
+            "away: the next start rebuilds it if the log reaches back far enough"
         )
     if backend.consistent_index < recovered.snapshot.index:
         raise LogRefused(

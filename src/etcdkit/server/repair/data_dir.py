@@ -13,13 +13,18 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Final
 
 from etcdkit.base import system
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.import_bolt import IMPORTED_NAME
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.names import list_segments
+
+SNAP_MARK: Final = "keys-are-in-store"
+STORE_MARK: Final = "marked"
 
 
 class DataDir:
@@ -33,10 +38,22 @@ class DataDir:
         self.imported_db = self.snap / IMPORTED_NAME
         self.store = self.member / "store"
         self.wal = wal_dir or self.member / "wal"
+        self.snap_mark = self.snap / SNAP_MARK
+        self.store_mark = self.store / STORE_MARK
 
     @property
     def has_store(self) -> bool:
         return self.store.is_dir()
+
+    def check_store_belongs(self) -> None:
+        """Raise StorageError if the marks show that the store was made beside another `member/snap`."""
+        of_snap, of_store = read_mark(self.snap_mark), read_mark(self.store_mark)
+        if of_snap and of_store and of_snap != of_store:
+            raise StorageError(
+                f"{self.store} does not belong to {self.snap}: their marks differ. Check the mounts. If the right "
+                "store is in member/replaced-*, a start of the member moves it back. If you know that the two belong "
+                f"together, delete {self.snap_mark}"
+            )
 
     def open_database(self) -> StoreReader | BoltReader:
         """Open the member's database to read it. Raise StorageError if there is none, or if it is damaged or in use."""
@@ -64,6 +81,12 @@ class DataDir:
         """Return the files that a running member has locked."""
         segments = [self.wal / name.file_name() for name in list_segments(os.fspath(self.wal))]
         return [path for path in (self.store / "lock", self.db, *segments[-1:]) if path.exists()]
+
+
+def read_mark(mark: Path) -> bytes:
+    """Return the ID in a mark (see embed/replaced_store.py), or nothing if there is none. Raise StorageError."""
+    with storage_errors(f"cannot read {mark}"):
+        return mark.read_bytes() if mark.exists() else b""
 
 
 def _lock(path: Path, data_dir: Path) -> int:

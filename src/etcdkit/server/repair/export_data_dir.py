@@ -52,6 +52,7 @@ def export_data_dir(source: DataDir, target: Path) -> Exported:
         raise StorageError(f"{source.path} has no member/store: Go's etcd starts on it as it is")
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise StorageError(f"{target} exists already, and is not an empty directory")
+    source.check_store_belongs()
     with source.lock(), keeping_owner(target, target / "member"), removing_on_failure(target / "member"):
         return _export(source, DataDir(target))
 

@@ -80,6 +80,7 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
     """
     with ExitStack() as stack:
         stack.enter_context(data_dir.lock())
+        data_dir.check_store_belongs()
         log = read_remains(os.fspath(data_dir.wal))
         states: list[DatabaseState] = []
         is_from_nothing = _is_from_nothing(data_dir, log)
@@ -123,6 +124,8 @@ class _Work:
         self, data_dir: DataDir, log: LogRemains, states: list[DatabaseState], scratch: Path, apply_uncertain: bool
     ) -> None:
         self.notes = [f"damaged log: {fault}" for fault in log.faults]
+        if not data_dir.wal.exists():
+            self.notes.append(f"no log in {data_dir.wal}. If the member has a --wal-dir, repeat this with that log")
         self.missing: list[str] = []
         self.uncertain: list[str] = []
         self.has_unapplied = False

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from etcdkit.api.v3.maintenance import QUEUED_BLOBS
-from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb.rpc_pb2 import (
     CORRUPT,
     NOSPACE,
@@ -30,6 +29,7 @@ from etcdkit.pb.rpc_pb2 import (
     StatusRequest,
     StatusResponse,
 )
+from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.storage.backend.store_version import READERS_MAX
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api

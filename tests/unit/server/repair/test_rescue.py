@@ -41,8 +41,9 @@ def test_the_log_replaces_the_store(part: str, tmp_path: Path) -> None:
 def test_a_lost_log_is_named(tmp_path: Path) -> None:
     write_member(tmp_path / "data", with_v2=True)
     shutil.rmtree(tmp_path / "data/member/wal")
-    count, has_v2, _, missing = look(tmp_path / "data")
+    count, has_v2, notes, missing = look(tmp_path / "data")
     assert (count, has_v2) == (3, False)
+    assert "If the member has a --wal-dir" in notes[0]
     assert missing == [
         "what was written after raft index 3, if anything: the log is damaged or lost",
         "writes of the v2 API after raft index 0, if there were any",

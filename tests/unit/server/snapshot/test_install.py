@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.server.consensus.effects import Write
+from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.snapshot import install
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.embed.replaced_store import SNAP_MARK
 from etcdkit.pb import rpc_pb2
+from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
 from etcdkit.storage.backend.export_job import ExportJob
