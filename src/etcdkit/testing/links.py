@@ -48,6 +48,7 @@ class Links:
         self._servers: list[asyncio.Server] = []
         # asyncio itself keeps no task alive that waits for a stream whose other direction has ended.
         self._tasks: dict[asyncio.Task[None], _Connection] = {}
+        self._searching = asyncio.Lock()
         self._healed: asyncio.Event
         self._over: asyncio.Event
         started: Future[asyncio.AbstractEventLoop] = Future()
@@ -90,19 +91,24 @@ class Links:
     # -- in the thread
 
     async def _begin_cut(self, name: str) -> None:
+        await self._find_sources(list(self._tasks.values()))
         self._cut.add(name)
-        self._find_sources()
 
     async def _end_cut(self, name: str) -> None:
         self._cut.discard(name)
         self._healed.set()
         self._healed = asyncio.Event()
 
-    def _find_sources(self) -> None:
-        unknown = [connection for connection in self._tasks.values() if connection.source is None]
-        owners = find_port_owners({connection.port for connection in unknown}, self._find_pids())
-        for connection in unknown:
-            connection.source = owners.get(connection.port, "")
+    async def _find_sources(self, connections: list[_Connection]) -> None:
+        async with self._searching:
+            unknown = [connection for connection in connections if connection.source is None]
+            if not unknown:
+                return
+            # In a busy process the search takes so long that the other members would lose their leader meanwhile.
+            ports = {connection.port for connection in unknown}
+            owners = await asyncio.to_thread(find_port_owners, ports, self._find_pids())
+            for connection in unknown:
+                connection.source = owners.get(connection.port, "")
 
     async def _listen(self, name: str, address: str) -> str:
         def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -111,8 +117,6 @@ class Links:
             self._tasks[task] = connection
             task.add_done_callback(self._tasks.pop)
             task.add_done_callback(lambda _: writer.close())
-            if self._cut:
-                self._find_sources()
 
         server = await asyncio.start_server(on_connection, HOST, 0)
         self._servers.append(server)
@@ -150,5 +154,10 @@ class Links:
         writer.write_eof()
 
     async def _wait_whole(self, connection: _Connection) -> None:
-        while connection.target in self._cut or connection.source in self._cut:
-            await self._healed.wait()
+        while self._cut:
+            if connection.target in self._cut or connection.source in self._cut:
+                await self._healed.wait()
+            elif connection.source is None:
+                await self._find_sources([connection, *self._tasks.values()])
+            else:
+                return

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import threading
 from collections.abc import Iterator
 
 import pytest
@@ -78,3 +79,27 @@ def test_a_new_member_does_not_wait_for_others_that_start(links: Links, server: 
         b, _ = server.accept()
         with b:
             assert b.recv(99) == QUESTION
+
+
+def test_links_deliver_while_the_source_of_a_new_connection_is_looked_up(links, server, monkeypatch):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def search(ports, pids):
+        has_begun.set()
+        may_end.wait()
+        return {}
+
+    address = links.add("b", f"127.0.0.1:{server.getsockname()[1]}")
+    with connect(address) as a:
+        a.sendall(b"1")
+        with server.accept()[0] as b:
+            links.cut("c")
+            monkeypatch.setattr("etcdkit.testing.links.find_port_owners", search)
+            with connect(address) as new:
+                try:
+                    new.sendall(b"2")
+                    assert has_begun.wait(PATIENCE_SECONDS)
+                    b.sendall(b"3")
+                    assert a.recv(9) == b"3"
+                finally:
+                    may_end.set()
