@@ -49,7 +49,7 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGTERM, end_as_by_ctrl_c)
     try:
         check_can_write(options)
-        scenarios = catalogue.select(list(report.GROUPS) if options.write and not names else names)
+        scenarios = catalogue.select(list(catalogue.GROUPS) if options.write and not names else names)
         check_programs()
     except (ValueError, BenchError) as error:
         print(error, file=sys.stderr)

@@ -233,8 +233,27 @@ REAL: Final[tuple[Scenario, ...]] = (
 # `--only failover`: a round takes about two and a half minutes.
 FAILOVER: Final = tuple(Failover(fault=fault, size=size) for size in (3, 5) for fault in FAULTS)
 
-# `--only busy`: the rows with small values that the manual shows.
-BUSY_NAMES: Final = ("put-1x1", "put-100x10", "range-linearizable", "cluster-range", "v2-put", "v2-get", "memory-keys")
+# The rows that the manual shows: `--only light` and `--only busy`.
+GROUPS: Final = {
+    "light": (
+        "real-paced-cpu",
+        "real-paced-p50",
+        "real-paced-rss",
+        "real-distance-follower",
+        "real-distance-leader",
+        "real-distance-put",
+        "real-start",
+    ),
+    "busy": (
+        "put-1x1",
+        "put-100x10",
+        "range-linearizable",
+        "cluster-range",
+        "memory-keys",
+        "real-txn-5",
+        "real-list-5",
+    ),
+}
 
 SCENARIOS: Final[tuple[Scenario, ...]] = (
     *PUTS,
@@ -282,6 +301,6 @@ def select(names: list[str]) -> list[Scenario]:
 
 
 def matches(row: Row, name: str) -> bool:
-    if name == "busy":
-        return row.name in BUSY_NAMES
+    if name in GROUPS:
+        return row.name in GROUPS[name]
     return row.name == name or row.name.startswith(name + "-")

@@ -17,8 +17,8 @@ from benchmarks.process import clean_environment
 def describe_machine(folder: Path, *, has_v2: bool = False) -> list[str]:
     """Return the description, one line per item, without names of hosts, users or folders."""
     return [
-        f"machine: {cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, Linux {platform.release()}, "
-        f"data on {file_system(folder)}",
+        f"machine: {cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, "
+        f"Linux {platform.release().partition('-')[0]}, data on {file_system(folder)}",
         f"etcdkit: Python {platform.python_version()}, uvloop {version('uvloop')}, "
         f"lmdb {version('lmdb')}, protobuf {version('protobuf')}",
         f"etcd: {first_line([str(Contender.ETCD.executable), '--version']).removeprefix('etcd Version: ')}"

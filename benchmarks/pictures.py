@@ -9,14 +9,10 @@ from benchmarks.runner import Run
 
 HEADLINE: Final = {
     "real-paced-cpu": "paced: CPU for a request",
-    "real-paced-get": "paced: CPU for a get",
     "real-paced-p50": "paced: latency, p50",
-    "real-paced-p99": "paced: latency, p99",
-    "real-paced-idle": "paced: idle CPU",
     "real-paced-rss": "paced: memory",
     "real-distance-follower": "5 ms apart: get at a follower",
     "real-txn-5": "transactions of 5 kB",
-    "real-txn-500": "transactions of 500 kB",
     "real-list-5": "list of values of 5 kB",
     "put-1x1": "puts, one at a time",
     "put-100x10": "puts, 1,000 at a time",

@@ -8,12 +8,10 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.capacity import FACTOR_MIN
-from benchmarks.catalogue import matches
+from benchmarks.catalogue import GROUPS, matches
 from benchmarks.member import Contender
 from benchmarks.runner import Result, Run
 
-# The groups of rows that docs/start/benchmarks.md shows. --write replaces only the text between their marks.
-GROUPS: Final = ("real", "busy")
 # One member, so that all CPU time is that of one process.
 CORE_ROWS: Final = {"put-100x10": "writes", "range-linearizable": "linearizable reads"}
 # Above this value the client uses all of its core, and limits the result.
@@ -171,13 +169,13 @@ def cores_table(run: Run) -> str:
 def documents(run: Run, about: list[str]) -> list[str]:
     """Return the generated parts of docs/start/benchmarks.md. Targets and remarks on the run stay in the terminal."""
     facts = ";\n".join("; ".join(about[at : at + 2]) for at in range(0, len(about), 2))
-    real, busy = (
+    light, busy = (
         markdown(table(dataclasses.replace(run, results=[one for one in run.results if matches(one.row, group)])))
         for group in GROUPS
     )
     parts = {
         "run": f"Medians of {run.rounds} rounds, with the lowest and the highest round in brackets.\n{facts}",
-        "real": real,
+        "light": light,
         "busy": f"{busy}\n\n{cores_table(run)}",
     }
     return [_between_marks(name, "--write", text) for name, text in parts.items()]

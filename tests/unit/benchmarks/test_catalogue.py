@@ -31,8 +31,9 @@ def test_rows_of_one_scenario_come_together() -> None:
     assert names("start-keys") == ["load-keys", "memory-keys", "start-keys"]
 
 
-def test_busy_selects_the_rows_that_are_quoted() -> None:
-    assert set(catalogue.BUSY_NAMES) <= set(names("busy"))
+def test_a_group_selects_the_rows_that_are_quoted() -> None:
+    for group, rows in catalogue.GROUPS.items():
+        assert set(rows) <= set(names(group))
     assert "put-100x1" not in names("busy")
 
 

@@ -60,7 +60,7 @@ def test_our_flags_reach_only_our_members(tmp_path, monkeypatch):
 
 
 def test_tables_and_chart_are_written_into_the_document(tmp_path):
-    groups = list(report.GROUPS)
+    groups = list(catalogue.GROUPS)
     run = Run(rounds=1, results=[Result(row=row) for one in catalogue.select(groups) for row in one.rows])
     for result in run.results:
         result.samples[Contender.OURS] = [Sample(value=40_000.0, server_cpu_us=25.0)]
@@ -70,6 +70,6 @@ def test_tables_and_chart_are_written_into_the_document(tmp_path):
         report.write_document(path, part)
     text, chart = path.read_text(), pictures.draw(run)
 
-    assert text.count("| paced: latency, p99 | 40,000 | 10,000 |") == 1
+    assert text.count("| paced: latency, p50 | 40,000 | 10,000 |") == 1
     assert "| writes | 40,000 | 125.0 | 5.0 |" in text
     assert ">0.25<" in chart and ">4.00<" in chart, "more of a cost is worse, more of a rate is better"
