@@ -131,6 +131,7 @@ def test_after_a_migration_upstream_serves_the_current_data_or_refuses(host, ver
     ("script", "served"),
     [
         ("rm -r $M/snap $M/wal", None),
+        ("rm -r $M/snap $M/store $M/wal/*.wal", None),
         ("touch $M/wal/0.tmp $M/wal/x.wal.broken; rm $M/snap/* $M/wal/*.wal", None),
         ("rm -r $M/snap $M/wal; cp -r cold/* $M", "old"),
         ("cp -r cold/* $M", "old"),
@@ -157,10 +158,11 @@ def test_folders_that_are_mounted_late_get_their_store_back(host, flag):
     host.swap("real")
     host.shell("mkdir volume; mv $M/snap $M/wal volume; mkdir $M/snap $M/wal")
     assert host.swap("meanwhile") is None  # as upstream
-    host.shell("rm -r $M/snap $M/wal; mv volume/* $M; mv $M/replaced-* .")
 
-    with pytest.raises(RuntimeError, match="does not belong to"):
-        host.swap("")
+    for script in ("rm -r $M/wal; mv volume/wal $M", "rm -r $M/snap; mv volume/snap $M; mv $M/replaced-* ."):
+        host.shell(script)
+        with pytest.raises(RuntimeError, match="not belong to"):
+            host.swap("")
     for command in ("snapshot restore data", "export-data-dir new --data-dir data"):
         host.shell(f"{ours_binary('etcdutl')} {command} 2>&1 | grep 'does not belong to'")
 

@@ -122,7 +122,6 @@ def open_files(
     # After a failure, the backend is closed, then a new store is removed, and only then the log is unlocked.
     with ExitStack() as locked, ExitStack() as made, ExitStack() as opened:
         locked.callback(recovered.wal.discard if recovered.is_new else recovered.wal.close)
-        data_dir.check_store_belongs()
         check_same_cluster(recovered, identity.cluster_id)
         had_store = has_store(folders.member)
         if not had_store:
@@ -133,6 +132,7 @@ def open_files(
         check_backend(recovered, backend)
         if had_store:  # etcd 3.4 and etcd's `backup` may leave another term in a bbolt file
             check_same_history(recovered, backend)
+        data_dir.check_store_belongs()
         config = settle_version(config, recovered, backend)
         if not config.behavior.has_v2_api:
             check_v2_flags(config)

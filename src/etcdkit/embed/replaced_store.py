@@ -1,6 +1,6 @@
 """Moves the store aside if a script has replaced or emptied `member/snap` and `member/wal`.
 
-Upstream has only these two folders, so scripts for it leave `member/store` behind. Each start leaves two marks.
+Upstream has only these two folders, so scripts for it leave `member/store` behind. Each start leaves marks.
 The one in the store says that `snap/db` was gone then, so any such file is new. The one in `snap` keeps that folder
 from being empty, so a reset differs from a log that is lost or not mounted yet.
 
@@ -13,8 +13,9 @@ from being empty, so a reset differs from a log that is lost or not mounted yet.
     any or none         any other new db                         stays, and the start is refused
     all other cases                                              stays, and the start compares it with the log
 
-Volumes that are not mounted yet look like emptied folders. So both marks hold one random ID. When the real `snap`
-returns, the store with its ID returns, too. A store with another ID is never used: its indexes may fit by chance.
+Volumes that are not mounted yet look like emptied folders. So these marks, and one beside the log, hold the same random
+ID. When the real `snap` returns, the store with its ID returns, too. A store with another ID is never used: its indexes
+may fit by chance.
 
 No data is deleted. The store is moved last, so the next start completes an interrupted move.
 """
@@ -59,11 +60,12 @@ class _Log(NamedTuple):
 
 def write_marks(data_dir: DataDir) -> None:
     """Mark a directory whose store and log have passed the checks of a start."""
-    mark_id = read_mark(data_dir.store_mark) or read_mark(data_dir.snap_mark) or secrets.token_hex(16).encode()
+    marks = (data_dir.wal_mark, data_dir.snap_mark, data_dir.store_mark)
+    mark_id = next(filter(None, map(read_mark, marks)), secrets.token_hex(16).encode())
     # A full disk must not stop the start. Without marks, a replaced directory is refused instead of recognized.
     with suppress(OSError):
-        for mark in (data_dir.snap_mark, data_dir.store_mark):
-            if not read_mark(mark):
+        for mark in marks:
+            if read_mark(mark) != mark_id:
                 _write_mark(mark, mark_id)
 
 
@@ -155,9 +157,10 @@ def _set_aside(data_dir: DataDir, found: _Log | None, log: logging.Logger) -> No
     if not old:
         return
     with data_dir.lock():
-        if data_dir.snap_mark.exists():  # it would bring the old store back
-            data_dir.snap_mark.unlink()
-            sync_directory(data_dir.snap)
+        for mark in (data_dir.snap_mark, data_dir.wal_mark):
+            if mark.exists():  # the next store must get a new ID
+                mark.unlink()
+                sync_directory(mark.parent)
         aside = _make_aside(data_dir)
         _move(old, data_dir, aside)
     log_warn(

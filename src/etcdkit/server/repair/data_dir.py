@@ -20,6 +20,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.import_bolt import IMPORTED_NAME
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.wal.directory import MARK_NAME
 from etcdkit.storage.wal.files import storage_errors
 from etcdkit.storage.wal.names import list_segments
 
@@ -39,6 +40,7 @@ class DataDir:
         self.store = self.member / "store"
         self.wal = wal_dir or self.member / "wal"
         self.snap_mark = self.snap / SNAP_MARK
+        self.wal_mark = self.wal / MARK_NAME
         self.store_mark = self.store / STORE_MARK
 
     @property
@@ -46,14 +48,15 @@ class DataDir:
         return self.store.is_dir()
 
     def check_store_belongs(self) -> None:
-        """Raise StorageError if the marks show that the store was made beside another `member/snap`."""
-        of_snap, of_store = read_mark(self.snap_mark), read_mark(self.store_mark)
-        if of_snap and of_store and of_snap != of_store:
-            raise StorageError(
-                f"{self.store} does not belong to {self.snap}: their marks differ. Check the mounts. If the right "
-                "store is in member/replaced-*, a start of the member moves it back. If you know that the two belong "
-                f"together, delete {self.snap_mark}"
-            )
+        """Raise StorageError if the marks show that the store was made beside another `member/snap` or log."""
+        of_store = read_mark(self.store_mark)
+        for mark in (self.snap_mark, self.wal_mark):
+            if of_store and read_mark(mark) not in (b"", of_store):
+                raise StorageError(
+                    f"{self.store} does not belong to {mark.parent}: their marks differ. Mount all volumes. If the "
+                    "right store is in member/replaced-*, a start of the member then moves it back. If you know that "
+                    f"the two belong together, delete {mark}"
+                )
 
     def open_database(self) -> StoreReader | BoltReader:
         """Open the member's database to read it. Raise StorageError if there is none, or if it is damaged or in use."""

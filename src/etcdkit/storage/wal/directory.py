@@ -21,6 +21,8 @@ FIRST_SEGMENT: Final = SegmentName(0, 0)
 SPARE_NAMES: Final = ("0.tmp", "1.tmp")
 # The head of a log is shorter than this. With the first entry, which adds a member, it is longer.
 HEAD_BYTES_MAX: Final = 128
+# Ties the log to its store: see embed/replaced_store.py.
+MARK_NAME: Final = "store-id"
 
 
 def create_directory(directory: str, head: bytes, segment_bytes: int) -> int:
@@ -37,7 +39,7 @@ def create_directory(directory: str, head: bytes, segment_bytes: int) -> int:
         files.write_whole(fd, head, 0)
         system.fsync(fd)
         # What `rm *.wal` leaves of an earlier log.
-        for name in SPARE_NAMES:
+        for name in (*SPARE_NAMES, MARK_NAME):
             files.remove_if_exists(os.path.join(directory, name))
         for broken in Path(directory).glob("*.wal.broken"):
             broken.rename(Path(temporary, broken.name))
