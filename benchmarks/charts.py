@@ -105,7 +105,7 @@ def _panel(timeline: Timeline, left: float, width: float, first_seconds: float) 
                 outcome = "puts failed" if any(each.has_failed for each in points) else "no errors"
                 shift, anchor = (9, "start") if x < left + width / 2 else (-9, "end")
                 label = f"{point.latency_seconds:.2f} s, {outcome}"
-                parts.append(_text(x + shift, y + 4, label, kind=kind, anchor=anchor))
+                parts.append(_text(x + shift, y - 10, label, kind=kind, anchor=anchor))
     return parts
 
 
