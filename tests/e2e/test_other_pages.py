@@ -33,7 +33,7 @@ for n in 1 2 3; do
 done
 until etcdctl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 endpoint health >&2; do sleep 0.1; done
 echo ready
-read  # until the tests are done
+read  # until the test is done
 """
 # Each page has a folder /var/lib and a resolv.conf of its own.
 PAGE: Final = """
@@ -92,7 +92,7 @@ NUMBER: Final = re.compile(r"\d[\d.:TZ-]*( [kMG]?B)?")
 Terminal = Callable[[Sequence[str], Path], list[str]]
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def terminal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Terminal]:
     """Types commands beside the cluster, and returns what they print. What they leave running ends then."""
     environment = clean_environment({"PYTHONPATH": str(REPOSITORY)})
@@ -105,8 +105,7 @@ def terminal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Terminal]:
         yield lambda commands, folder: type_commands(commands, shell, folder, environment, PAGE)[0]
 
 
-# The v2 page is last, because it leaves users in the cluster that a backup warns about.
-@pytest.mark.parametrize("page", sorted(blocks_without_test(), key=lambda page: page.endswith("v2-api.md")))
+@pytest.mark.parametrize("page", blocks_without_test())
 def test_a_page_can_be_typed(page: str, terminal: Terminal, tmp_path: Path) -> None:
     turns = [(BEFORE.get(page, ""), "...")]
     for block in blocks_without_test()[page]:
