@@ -16,6 +16,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 from urllib.request import urlopen
@@ -28,7 +29,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.state.mvcc.key_value import key_of
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, kind_of
+from etcdkit.storage.backend.page_file import BRANCH, LEAF, OVERFLOW, PageFile, nodes_of
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import is_tombstone
 from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_entries
@@ -202,16 +203,23 @@ def test_what_is_lost_is_on_no_page_any_more_and_is_named(
 
 def readable_content(path: Path) -> bytes:
     """Return a file's content, without what is left of the two records that reach into a lost sector of the log."""
-    content = path.read_bytes()
     if path.name == "data.mdb":
-        return b"".join(used_part(content[at : at + 4096], at // 4096) for at in range(0, len(content), 4096))
+        with closing(PageFile(path)) as file:
+            return b"".join(used_part(file, number) for number in range(file.count_pages()))
+    content = path.read_bytes()
     return re.sub(rb"(?s).{130}\0{400,}.{120}", b"", content) if path.suffix == ".wal" else content
 
 
-def used_part(page: bytes, number: int) -> bytes:
-    """Return a page without its unused middle. LMDB may leave old memory there, which a rescue must not trust."""
-    own_number, lower, upper = struct.unpack_from("<Q4xHH", page)
-    return page[:lower] + page[upper:] if own_number == number and kind_of(page) in (BRANCH, LEAF) else page
+def used_part(file: PageFile, number: int) -> bytes:
+    """Return what a page stores. LMDB may leave old memory in its middle, and after a large value."""
+    page, kind = file.read_raw(number), file.read_kind(number)
+    if kind == OVERFLOW:
+        return b""  # it counts with its leaf, which knows where the value ends
+    if kind not in (BRANCH, LEAF):
+        return page
+    lower, upper = struct.unpack_from("<12xHH", page)
+    nodes = nodes_of(file, page, set())[0] if kind == LEAF else []
+    return page[:lower] + page[upper:] + b"".join(node.value or b"" for node in nodes)
 
 
 def is_in(content: bytes, key: bytes, value: bytes) -> bool:
