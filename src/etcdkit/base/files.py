@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from contextlib import suppress
 
 from etcdkit.base import system
 
@@ -20,6 +21,23 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
         system.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def write_atomically(path: str | os.PathLike[str], content: bytes) -> None:
+    """Replace a private file so that a crash leaves either the old content or the new one. Raise OSError."""
+    temporary = os.fspath(path) + ".tmp"
+    try:
+        with open(temporary, "wb", opener=open_private) as file:
+            file.write(content)
+            file.flush()
+            system.fsync(file.fileno())
+        os.replace(temporary, path)
+    except OSError:
+        # A leftover would take room on a full disk, and a new WAL needs an empty folder.
+        with suppress(OSError):
+            os.unlink(temporary)
+        raise
+    sync_directory(os.path.dirname(path) or ".")
 
 
 def sync_name(path: str | os.PathLike[str]) -> None:

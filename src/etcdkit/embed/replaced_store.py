@@ -31,8 +31,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.base import system
-from etcdkit.base.files import open_private, sync_directory
+from etcdkit.base.files import sync_directory, write_atomically
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile
@@ -66,20 +65,7 @@ def write_marks(data_dir: DataDir) -> None:
     with suppress(OSError):
         for mark in marks:
             if read_mark(mark) != mark_id:
-                _write_mark(mark, mark_id)
-
-
-def _write_mark(mark: Path, mark_id: bytes) -> None:
-    unfinished = mark.with_suffix(".new")
-    try:
-        with open(unfinished, "wb", opener=open_private) as file:
-            file.write(mark_id)
-            file.flush()
-            system.fsync(file.fileno())
-        unfinished.replace(mark)
-    finally:
-        unfinished.unlink(missing_ok=True)
-    sync_directory(mark.parent)
+                write_atomically(mark, mark_id)
 
 
 def set_aside_replaced_store(data_dir: DataDir, log: logging.Logger) -> None:

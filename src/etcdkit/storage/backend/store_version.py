@@ -26,7 +26,7 @@ import lmdb
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
-from etcdkit.base.files import sync_directory
+from etcdkit.base.files import sync_directory, write_atomically
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.checksums import DATABASE, items_of_empty_store
 from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
@@ -365,19 +365,6 @@ def _allocate_lock_file(path: Path) -> None:
         preallocate(descriptor, LOCK_FILE_BYTES)
     finally:
         os.close(descriptor)
-
-
-def write_atomically(path: Path, content: bytes) -> None:
-    """Replace a file so that a crash leaves either the old content or the new one."""
-    temporary = path.with_name(path.name + ".tmp")
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-    try:
-        os.write(descriptor, content)
-        system.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-    os.rename(temporary, path)
-    sync_directory(path.parent)
 
 
 def sync_file(path: Path) -> None:

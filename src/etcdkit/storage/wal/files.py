@@ -137,16 +137,8 @@ def sync_directory(path: str) -> None:
 
 def write_atomically(path: str, data: bytes) -> None:
     """Create `path` with `data`: after a crash at any moment the file is absent (or the old one), or complete."""
-    temporary = path + ".tmp"
     with storage_errors(f"cannot write {path}"):
-        fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, FILE_MODE)
-        try:
-            write_whole(fd, data, 0)
-            system.fsync(fd)
-        finally:
-            os.close(fd)
-        os.rename(temporary, path)
-    sync_directory(os.path.dirname(path))
+        base_files.write_atomically(path, data)
 
 
 def remove_if_exists(path: str) -> bool:

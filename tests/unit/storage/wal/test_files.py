@@ -79,6 +79,18 @@ def test_a_failed_atomic_write_is_an_error_and_leaves_the_old_file(tmp_path: Pat
     assert path.read_bytes() == b"old"
 
 
+def test_a_short_atomic_write_replaces_nothing_and_leaves_nothing(tmp_path):
+    path = tmp_path / "file"
+    path.write_bytes(b"old")
+    program = (
+        "import resource, sys; from etcdkit.base.files import write_atomically; "
+        "resource.setrlimit(resource.RLIMIT_FSIZE, (10, 10)); write_atomically(sys.argv[1], bytes(20))"
+    )
+    done = subprocess.run([sys.executable, "-B", "-c", program, path], capture_output=True, text=True)
+    assert "File too large" in done.stderr
+    assert {entry.name: entry.read_bytes() for entry in tmp_path.iterdir()} == {"file": b"old"}
+
+
 def test_purging_removes_the_oldest_and_stops_at_a_locked_one(tmp_path: Path) -> None:
     for number in range(6):
         (tmp_path / f"{number}.wal").touch()
