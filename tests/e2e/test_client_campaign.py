@@ -401,6 +401,7 @@ RUNS: Final = list(
 
 
 @pytest.mark.parametrize(("setting", "http2"), RUNS, indirect=["http2"])
+@pytest.mark.timeout(600 + ROUNDS * 30)
 def test_promises_hold_while_members_fail(setting, http2, tmp_path):
     program, access = setting.split()[0], SECURED if setting.endswith("secured") else {}
     rng = random.Random(ROUNDS)
