@@ -92,3 +92,11 @@ def as_a_user(program: str, *, by: Sequence[Sequence[str]] = (NAMESPACE, DATABAS
 
 def _runs(command: Sequence[str]) -> bool:
     return subprocess.run(command, capture_output=True, timeout=PATIENCE_SECONDS, check=False).returncode == 0
+
+
+def released_etcd() -> Path:
+    """Return the `etcd` of the previous etcdkit release, or skip the test."""
+    folder = os.environ.get("ETCDKIT_RELEASE_BIN")
+    if not folder:
+        pytest.skip("ETCDKIT_RELEASE_BIN does not name the programs of etcdkit 0.3.0")
+    return Path(folder).absolute() / "etcd"

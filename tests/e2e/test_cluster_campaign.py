@@ -21,14 +21,13 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.sim.linearizability import check_history
-from tests.clients.machine import go_etcd
+from tests.clients.machine import go_etcd, released_etcd
 from tests.e2e.clusters.board import Board, running_board
 from tests.e2e.clusters.clients import Clients
 from tests.patience import PATIENCE_SECONDS
 
 IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
 ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))
-RELEASE_BIN = os.environ.get("ETCDKIT_RELEASE_BIN", "")
 CLIENTS_PER_MEMBER = 2
 # Frequent snapshots and a short log: whoever was away comes back by a snapshot as often as by the log.
 FLAGS = ("--snapshot-count=200", "--experimental-snapshot-catchup-entries=100")
@@ -146,11 +145,10 @@ def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, l
     asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
 
 
-@pytest.mark.skipif(not RELEASE_BIN, reason="ETCDKIT_RELEASE_BIN does not name the programs of an earlier release")
 @pytest.mark.parametrize("leads", ["ours", "release"])
 @pytest.mark.timeout(120 + ROUNDS * 30)
 def test_a_cluster_with_an_earlier_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
-    others = dict.fromkeys([1, 2] if leads == "ours" else [0], Path(RELEASE_BIN).absolute() / "etcd")
+    others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd())
     board = running_board(tmp_path, 3, others=others)
     asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
 

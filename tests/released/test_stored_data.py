@@ -12,7 +12,9 @@ import pytest
 from etcdkit.base.errors import PermissionDenied
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
+from tests.clients.machine import released_etcd
 from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS
 from tests.reference import start_reference_etcd
 from tests.released.stored_data import DIRECT, FLAGS, FOLDER, auto_joined, connect, read_cluster_state, read_state, run
 
@@ -29,13 +31,17 @@ SINGLE = [(release, name) for release in STORED for name in STORED[release] if n
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
 
+def unpack(release, folder):
+    with tarfile.open(FOLDER / f"{release}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python before 3.11.4 has none
+        archive.extractall(folder)
+
+
 @pytest.fixture(scope="module")
 def unpacked(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("released")
     for release in STORED:
-        with tarfile.open(FOLDER / f"{release}.tar.xz") as archive:
-            archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python before 3.11.4 has none
-            archive.extractall(folder / release)
+        unpack(release, folder / release)
     return folder
 
 
@@ -71,6 +77,30 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
             assert root.kv.put(b"/new", b"").header.revision == expected["revision"] + 1
         with DIRECT.open(f"{member.client_url}/version") as response:
             assert json.load(response)["etcdserver"].startswith(version)
+
+
+@pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
+def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp_path, name):
+    previous = released_etcd()
+    unpack("etcdkit-0.3.0", tmp_path)
+    converted, exported = tmp_path / name, tmp_path / "exported.etcd"
+
+    def start(binary, data_dir):
+        return start_reference_etcd(tmp_path, binary=binary, data_dir=data_dir, flags=FLAGS, wait=False)
+
+    with start(ours_binary("etcd"), converted) as member:
+        with connect(member) as root:
+            root.maintenance.disarm()
+            root.kv.put(b"/new", b"written after the upgrade")
+        expected = read_state(member)
+    with start(previous, converted) as member:
+        assert member.process.wait(PATIENCE_SECONDS) == 1
+    assert "has schema version 2" in (tmp_path / "default.log").read_text()
+
+    run(ours_binary("etcdutl"), "export-data-dir", exported, f"--data-dir={converted}")
+
+    with start(previous, exported) as member:
+        assert read_state(member) == expected
 
 
 @pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])
