@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit import admin
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.admin.archive.folder import archive_name
 from etcdkit.admin.archive.timeline import format_time
@@ -45,6 +46,9 @@ def test_full_archives_alone_have_times_too(tmp_path: Path, capfd: pytest.Captur
     assert "Warning: revisions 3 to 3 are left out" in printed.err
     assert list(Contents(tmp_path / "data/member/snap/db").entries()) == [b"2"]
     assert sorted(path.name for path in tmp_path.iterdir()) == ["archives", "data"]
+
+    report = admin.restore(folder, tmp_path / "again", point=admin.PointInTime(at=parse_time("1970-01-01T00:02:59Z")))
+    assert not report.is_complete and "revisions 3 to 3 are left out" in report.uncertain[0]
 
 
 @pytest.mark.parametrize(
