@@ -14,7 +14,9 @@ import urllib.request
 import pytest
 
 from etcdkit import Client, NotSent, OutcomeUnknown, PermissionDenied, Restored, Unreachable
+from etcdkit.client.aio.registration import AsyncRegistrationHold
 from etcdkit.client.core.watch import SILENCE_SECONDS, Phase
+from etcdkit.client.sync.registration import RegistrationHold
 from etcdkit.testing import EtcdCluster, EtcdServer
 from tests.client_halves import HALVES, beside, block, done, enter, leave, until_count
 from tests.patience import PATIENCE_SECONDS, until, wait_until
@@ -189,6 +191,42 @@ def test_all_go_on_beside_a_member_that_hangs(half, monkeypatch):
         leader = cluster.leader()
         hung, *others = sorted(cluster.members, key=lambda member: member is leader)
         run(scenario, half([member.endpoint for member in (hung, *others)], timeout=None))
+
+
+def test_a_registration_passes_a_member_that_hangs_after_the_grant(half, monkeypatch):
+    hold = RegistrationHold if half is Client else AsyncRegistrationHold
+    write_key = hold._take
+
+    def hang_and_write_key(*arguments):
+        hung.pause()
+        return write_key(*arguments)
+
+    async def scenario(client):
+        async with block(client.register("web", "here", ttl=TTL)):
+            hung.resume()
+            found = await done(client.get("web"))
+            assert (found.text, found.version) == ("here", 1)
+
+    with EtcdCluster() as cluster, monkeypatch.context() as patch:
+        leader = cluster.leader()
+        hung, *others = sorted(cluster.members, key=lambda member: member is leader)
+        patch.setattr("etcdkit.client.rpc.health.Health.stagger_seconds", lambda *_: PATIENCE_SECONDS)
+        patch.setattr("etcdkit.client.rpc.rotation.Rotation.next", lambda *_: 0)
+        patch.setattr(hold, "_take", hang_and_write_key)
+        run(scenario, half([member.endpoint for member in (hung, *others)], timeout=PATIENCE_SECONDS))
+
+
+def test_a_user_who_may_only_write_can_register(half):
+    async def scenario(client):
+        async with block(client.register("web", "here", ttl=TTL)):
+            assert root.get("web").text == "here"
+
+    with EtcdServer(root_password="secret") as server, server.client(timeout=PATIENCE_SECONDS) as root:
+        root.auth.add_user("app", "secret")
+        root.auth.add_role("app")
+        root.auth.grant("app", "WRITE", "web")
+        root.auth.grant_role("app", "app")
+        run(scenario, half(server.endpoint, timeout=PATIENCE_SECONDS, user="app", password="secret"))
 
 
 def test_waits_read_again_and_a_watch_raises_if_the_cluster_goes_back(half):

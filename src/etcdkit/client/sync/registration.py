@@ -6,15 +6,17 @@ from __future__ import annotations
 import threading
 from contextlib import suppress
 
-from etcdkit.base.errors import EtcdError, LeaseNotFound
+from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.method import USE_DEFAULT
+from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.runtime import Background, Flag
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
+from etcdkit.client.writes import IDEMPOTENT_TXN
 
 
 class RegistrationHold(Hold):
@@ -25,8 +27,19 @@ class RegistrationHold(Hold):
         self._name = name
 
     def _take(self, wait: Wait) -> tuple[bytes, int]:
+        key = self._client.space.key(self._name)
+        entry = put_request(key, self._value, lease=self._lease.id)
+        request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
+        with suppress(PermissionDenied):  # the condition needs the right to read
+            answer = self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+            if answer.succeeded:
+                return key, answer.header.revision
+            found = answer.responses[0].response_range.kvs[0]
+            if found.lease == self._lease.id:  # an earlier attempt of this call has written it
+                return key, found.mod_revision
+        # A plain put cannot fail over: a late copy of it would overwrite a newer value.
         revision = self._client.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
-        return self._client.space.key(self._name), revision
+        return key, revision
 
 
 class Registration:
