@@ -38,6 +38,18 @@ def wait_tidy(disk):
     assert disk.large_files() == OWN_FILES
 
 
+def wait_tidy_after_snapshot(disk, learner):
+    """A second snapshot may follow a slow installation. If raft ignores it, its file stays until a restart."""
+
+    def is_tidy():
+        indexes = re.findall(r"ignored snapshot \[index: (\d+)", learner.log_path.read_text())
+        ignored = {f"{int(index):016x}.snap.db" for index in indexes}
+        has_one_store = len(list(disk.path.glob("data/member/store/0*"))) == 1
+        return has_one_store and [name for name in disk.large_files() if name not in ignored] == OWN_FILES
+
+    wait_until(is_tidy)
+
+
 def metric(member, name):
     with urllib.request.urlopen(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS) as answer:
         return float(re.search(rf"^{name} (\S+)", answer.read().decode(), re.MULTILINE)[1])
@@ -154,7 +166,7 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
         revision = leave_behind(learner, client)
         learner.start(wait=False)
         wait_caught_up(learner, revision, snapshots=1)
-        wait_tidy(disk)
+        wait_tidy_after_snapshot(disk, learner)
         for shares in (SHARES, ()):
             revision = leave_behind(learner, client)
             applied = learner.count('"applied snapshot"')
@@ -168,7 +180,7 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
             if shares:
                 disk.leave_free(2.5 * STORE_BYTES)
             wait_caught_up(learner, revision, snapshots=applied + 1)
-            wait_tidy(disk)
+            wait_tidy_after_snapshot(disk, learner)
 
 
 def test_a_start_on_a_full_disk_names_the_disk(tmp_path):
