@@ -391,9 +391,20 @@ def find_executable(program):
     return str(reference_binary("etcd") if program == "real" else go_etcd(program) / "etcd")
 
 
-# A TLS handshake costs etcd 3.5.1 ("real") so much that it cannot serve these clients on a busy machine.
-SHORT: Final = ("ours plain", "ours secured", "real plain", "3.5.36 secured")
-LONG: Final = (*SHORT, "real secured", "3.5.36 plain", "3.7.4 plain", "3.7.4 secured")
+@contextmanager
+def expecting_old_panic(cluster, program):
+    """etcd 3.5.1 ("real") panics if a read-only transaction is cancelled. Beside a fault, that costs the quorum."""
+    try:
+        yield
+    except (EtcdError, AssertionError, pytest.fail.Exception):
+        if program == "real" and any("panic: unexpected error during txn" in each.log for each in cluster.members):
+            pytest.xfail("a member of etcd 3.5.1 panicked at a cancelled read-only transaction")
+        raise
+
+
+# Without 3.5.1: on a busy machine, its panic is frequent.
+SHORT: Final = ("ours plain", "ours secured", "3.5.36 plain", "3.5.36 secured")
+LONG: Final = (*SHORT, "real plain", "real secured", "3.7.4 plain", "3.7.4 secured")
 # The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
 RUNS: Final = list(
     product(LONG, ("nghttp2", "h2")) if IS_LONG else zip(SHORT, ("h2", "nghttp2", "nghttp2", "h2"), strict=True)
@@ -422,8 +433,9 @@ def test_promises_hold_while_members_fail(setting, http2, tmp_path):
                 kind = (KILL, PAUSE, CUT)[round_number % 3]
                 # A leader of Go's etcd that wakes from a pause may revoke leases that its successor has just renewed.
                 spares_leader = kind == PAUSE and program != "ours"
-                trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind, waiters)
-                clients.wait_progress()
+                with expecting_old_panic(cluster, program):
+                    trouble(cluster, choose_member(cluster, judge, rng, spares_leader=spares_leader), kind, waiters)
+                    clients.wait_progress()
         finally:
             clients.stop()
         assert clients.faults == []
