@@ -11,6 +11,7 @@ writes NAME.tar.xz beside this file, with the `etcd`, `etcdctl` and `etcdutl` in
     histories/                   a backup folder with two histories, if the release has `--history`
     3.6.etcd, 3.6.db, 3.7...     a data directory after SIGKILL and a snapshot, if the release has `--behave-as`
     auto-join/                   two of three founders' data directories, if the release has `--auto-join`
+    aged.etcd                    a data directory whose tree of free pages has several levels
     expected.json                for each of these, the result of `read_state`
 """
 
@@ -81,7 +82,7 @@ def read_state(member: RunningEtcd) -> dict[str, object]:
             "revision": hashed.header.revision,
             "hash": [hashed.hash, hashed.compact_revision],
             "keys": keys_at(0),
-            "old keys": keys_at(COMPACTED_AT),
+            "old keys": keys_at(max(COMPACTED_AT, hashed.compact_revision)),
             "lease": [lease.grantedTTL, sorted(key.hex() for key in lease.keys)],
             "users": [name.decode() for name in client.call(method.USER_LIST, rpc.AuthUserListRequest()).users],
             "role": [each.SerializeToString().hex() for each in role.perm],
@@ -183,6 +184,7 @@ def write_data(programs: Path, logs: Path, out: Path) -> dict[str, object]:
         member.kill()
     if "--history" in run(etcdutl, "snapshot", "restore", "--help"):
         expected |= {"histories:1": expected["incremental"], "histories:2": write_second_history(programs, logs, out)}
+    expected["aged.etcd"] = write_aged(programs, logs, out / "aged.etcd")
     help_text = run(etcd, "--help")
     for version in ("3.6", "3.7") if "--behave-as" in help_text else ():
         expected |= write_as(version, programs, logs, out)
@@ -201,6 +203,22 @@ def write_second_history(programs: Path, logs: Path, out: Path) -> dict[str, obj
             write_more(member, name)
             state = save(programs / "etcdctl", member, out / "histories", "--incremental")
     return state
+
+
+def write_aged(programs: Path, logs: Path, data_dir: Path) -> dict[str, object]:
+    """Free many pages at once. LMDB reuses those first, so the records of later commits collect in its free tree."""
+    flags = ["--bcrypt-cost=4", "--backend-batch-interval=1ms"]
+    with start_reference_etcd(logs, binary=programs / "etcd", data_dir=data_dir, flags=flags) as member:
+        fill(member, programs / "etcdctl")
+        with connect(member) as client:
+            for _ in range(30):
+                client.kv.put(b"/large", bytes(1_000_000))
+            client.kv.compact(client.kv.put(b"/large", b"").header.revision, physical=True)
+            for number in range(600):
+                client.kv.put(b"/small", b"%d" % number)
+                time.sleep(0.01)  # a commit for each
+        write_more(member, "aged", raises_alarm=True)
+        return read_state(member)
 
 
 def write_as(version: str, programs: Path, logs: Path, out: Path) -> dict[str, object]:

@@ -1,6 +1,6 @@
 """The examples and the pages' code of each release run against today's package. To add a release:
 
-git archive COMMIT examples README.md docs/{python,testing,embedding}.md | xz > tests/released/programs/COMMIT.tar.xz
+git archive COMMIT examples README.md docs/develop | xz > tests/released/programs/COMMIT.tar.xz
 """
 
 from __future__ import annotations
@@ -45,6 +45,11 @@ def release(request, tmp_path):
     return tmp_path
 
 
+def page_of(release, name):
+    docs = release / "docs"
+    return next(docs.rglob(name), docs / name)
+
+
 def blocks(page):
     return re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL) if page.exists() else []
 
@@ -80,9 +85,9 @@ def test_the_examples(release, etcd_server, etcd):
 
 def test_the_pages(release, etcd_server, etcd):
     """The blocks of python.md are one program; those of the other pages are one each."""
-    manual = blocks(release / "docs" / "python.md")
+    manual = blocks(page_of(release, "python.md"))
     assert len(manual) >= 12
-    for code in ("".join(manual), *blocks(release / "README.md"), *blocks(release / "docs" / "embedding.md")):
+    for code in ("".join(manual), *blocks(release / "README.md"), *blocks(page_of(release, "embedding.md"))):
         code = code.replace("127.0.0.1:2379", etcd_server.endpoint)
         run(release, "-c", code, ETCDCTL_ENDPOINTS=etcd_server.endpoint)
     assert (release / "backup.db").stat().st_size > 0
@@ -91,6 +96,6 @@ def test_the_pages(release, etcd_server, etcd):
 def test_the_page_about_testing(release):
     folder = release / "page"
     folder.mkdir()
-    for code in blocks(release / "docs" / "testing.md"):
+    for code in blocks(page_of(release, "testing.md")):
         (folder / code.split()[1]).write_text(code)
     assert " passed" in run(folder, "-m", "pytest", "-p", "no:cacheprovider")

@@ -27,6 +27,7 @@ STORED = {
     ),
 }
 STORED["etcdkit-0.3.0"] = STORED["etcdkit-0.2.0"]
+STORED["etcdkit-0.4.0"] = (*STORED["etcdkit-0.3.0"], "aged.etcd")
 SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 JOINED = [release for release in STORED if "auto-join" in STORED[release]]
 
