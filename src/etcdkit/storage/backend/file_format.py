@@ -10,13 +10,12 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from etcdkit.storage.backend.wholeness import MAGIC
+from etcdkit.storage.backend.page_file import MAGIC, PAGE_SIZES
 
 OWN_FORMAT: Final = 1
 # The major version of LMDB that reads a format: py-lmdb's `lib_version`.
 ENGINES: Final = {1: 0, 3: 1}
 
-_PAGE_BYTES: Final = (4096, 8192, 16384, 32768, 65536)
 # The magic number follows the head of a page, whose size differs between formats.
 _HEAD_BYTES_MAX: Final = 64
 
@@ -25,11 +24,11 @@ def read_format(path: Path) -> int:
     """Return the format of a data file. It is another than ours only if both meta pages say so: else that is damage."""
     try:
         with path.open("rb") as file:
-            data = file.read(_PAGE_BYTES[-1] + _HEAD_BYTES_MAX)
+            data = file.read(PAGE_SIZES[-1] + _HEAD_BYTES_MAX)
     except OSError:  # a new store; or whoever opens the file next reports it
         return OWN_FORMAT
     at = data.find(struct.pack("<I", MAGIC), 0, _HEAD_BYTES_MAX)
     mark = data[at : at + 8]
-    if at < 0 or not any(data.startswith(mark, size + at) for size in _PAGE_BYTES):
+    if at < 0 or not any(data.startswith(mark, size + at) for size in PAGE_SIZES):
         return OWN_FORMAT
     return int.from_bytes(mark[4:], "little")

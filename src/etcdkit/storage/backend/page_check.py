@@ -12,8 +12,16 @@ from functools import lru_cache
 from pathlib import Path
 
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, children_of, kind_of, nodes_of, read_free_pages
-from etcdkit.storage.backend.wholeness import NO_PAGE
+from etcdkit.storage.backend.page_file import (
+    BRANCH,
+    LEAF,
+    NO_PAGE,
+    PageFile,
+    children_of,
+    kind_of,
+    nodes_of,
+    read_free_pages,
+)
 
 
 def check_pages(path: Path) -> None:

@@ -2,24 +2,31 @@
 
     meta      page 0 and 1: the roots of the tree of free pages and of the tree of databases, the last page, a number
               that grows with each transaction. The trees of both metas are complete.
-    branch    (first key, page) of each child
+    branch    (first key, page) of each child. LMDB never reads the key of the first child.
     leaf      (key, value), sorted; a large value is on pages of its own; a database's value is its root
+
+Keys are sorted as bytes, except in the tree of free pages: its keys are transaction numbers, sorted as integers.
 
 Pages have no checksum. So each number is checked against the page and the file, and a page that says it is another one
 is damaged.
 
 The layout is that of mdb.c (MDB_meta, MDB_page, MDB_node, MDB_db) on 64-bit little-endian machines.
+
+py-lmdb's verifier cannot replace this module: it reads every leaf, which is too slow for a start, and it returns no
+records. It is the judge in test_aged_stores.py. No rule here may reject a file that LMDB can write.
 """
 
 from __future__ import annotations
 
 import os
 import struct
+from itertools import pairwise
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from etcdkit.storage.backend.wholeness import HEADER_BYTES, MAGIC, NO_PAGE
-
+MAGIC: Final = 0xBEEFC0DE
+HEADER_BYTES: Final = 16
+NO_PAGE: Final = (1 << 64) - 1
 BRANCH: Final = 0x01
 LEAF: Final = 0x02
 OVERFLOW: Final = 0x04
@@ -27,7 +34,7 @@ _BIG_DATA: Final = 0x01
 _DATABASE: Final = 0x02
 _NODE_BYTES: Final = 8
 _META_BYTES: Final = 152
-_PAGE_BYTES: Final = (4096, 8192, 16384, 32768, 65536)
+PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 _MISSING: Final = b""
 
 
@@ -54,15 +61,17 @@ class PageFile:
 
     def __init__(self, path: Path) -> None:
         self._descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        self.page_bytes = _PAGE_BYTES[0]
+        self.page_bytes = PAGE_SIZES[0]
         self.roots = self._read_metas()
 
     def close(self) -> None:
         os.close(self._descriptor)
 
     def _read_metas(self) -> list[Roots]:
-        """Return the readable metas, newest first."""
-        found = {meta for offset in (0, *_PAGE_BYTES) if (meta := self._read_meta(offset)) is not None}
+        """Return the readable metas, newest first. In a file without a commit, both are equal."""
+        # The search ends at the first hit: later offsets hold users' values, which may look like a meta.
+        second = next(filter(None, map(self._read_meta, PAGE_SIZES)), None)
+        found = [meta for meta in (self._read_meta(0), second) if meta is not None]
         if found:
             self.page_bytes = max(found).page_bytes
         return sorted(found, reverse=True)
@@ -74,7 +83,7 @@ class PageFile:
         (page_bytes,) = struct.unpack_from("<I", page, 40)
         (free_root,) = struct.unpack_from("<Q", page, 80)
         main_root, last_page, transaction = struct.unpack_from("<QQQ", page, 128)
-        if page_bytes not in _PAGE_BYTES or offset not in (0, page_bytes):
+        if page_bytes not in PAGE_SIZES or offset not in (0, page_bytes):
             return None
         return Roots(transaction, page_bytes, free_root, main_root, last_page)
 
@@ -117,7 +126,7 @@ def _node_offsets(page: bytes) -> tuple[int, ...]:
     return struct.unpack_from(f"<{(lower - HEADER_BYTES) // 2}H", page, HEADER_BYTES)
 
 
-def children_of(page: bytes) -> list[tuple[bytes, int]] | None:
+def children_of(page: bytes, *, is_free_tree: bool = False) -> list[tuple[bytes, int]] | None:
     """Return (first key, page) of each child of a branch page; None if it is damaged."""
     children: list[tuple[bytes, int]] = []
     for offset in _node_offsets(page):
@@ -126,10 +135,17 @@ def children_of(page: bytes) -> list[tuple[bytes, int]] | None:
         low, high, top, key_bytes = struct.unpack_from("<HHHH", page, offset)
         start = offset + _NODE_BYTES
         key = page[start : start + key_bytes]
-        if len(key) < key_bytes or (children and key <= children[-1][0]):
+        if len(key) < key_bytes:
             return None
         children.append((key, low | high << 16 | top << 32))
-    return children if len(children) > 1 else None
+    keys = [key for key, _ in children[1:]]
+    if is_free_tree:
+        keys = [key[::-1] for key in keys]  # little-endian integers of one size
+    if any(earlier >= later for earlier, later in pairwise(keys)):
+        return None
+    # mdb_page_search_root asserts two children in all other trees.
+    children_min = 1 if is_free_tree else 2
+    return children if len(children) >= children_min else None
 
 
 def nodes_of(file: PageFile, page: bytes, used: set[int]) -> tuple[list[PageNode], int]:
@@ -176,7 +192,7 @@ def read_free_pages(file: PageFile, roots: Roots) -> set[int] | None:
             return None
         used.add(number)
         if kind_of(page) == BRANCH:
-            children = children_of(page)
+            children = children_of(page, is_free_tree=True)
             if children is None:
                 return None
             waiting += [child for _, child in children]
@@ -186,6 +202,8 @@ def read_free_pages(file: PageFile, roots: Roots) -> set[int] | None:
             if node.value is None or len(node.value) < 8 or len(node.value) % 8:
                 return None
             count, *pages = struct.unpack(f"<{len(node.value) // 8}Q", node.value)
+            if count > len(pages):  # it may be less: LMDB reserves a record before it knows the count
+                return None
             free.update(pages[:count])
         if damaged or not nodes:
             return None

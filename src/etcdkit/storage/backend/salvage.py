@@ -23,6 +23,7 @@ from etcdkit.storage.backend.long_keys import real_item
 from etcdkit.storage.backend.page_file import (
     BRANCH,
     LEAF,
+    NO_PAGE,
     PageFile,
     Roots,
     children_of,
@@ -30,7 +31,6 @@ from etcdkit.storage.backend.page_file import (
     nodes_of,
     read_free_pages,
 )
-from etcdkit.storage.backend.wholeness import NO_PAGE
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.recognise import find_bucket, is_valid
