@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, children_of, kind_of, read_free_pages
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, children_of, kind_of, read_free_pages
 from etcdkit.storage.wal.record import ENTRY, encode_frame
 
 Damage = Callable[[Path], None]

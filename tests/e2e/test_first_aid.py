@@ -29,7 +29,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.state.mvcc.key_value import key_of
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, OVERFLOW, PageFile, nodes_of
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, PageFile, nodes_of
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema.revisions import is_tombstone
 from etcdkit.storage.wal import Wal, WalSnapshot, read_contents, valid_snapshot_entries

@@ -18,7 +18,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.repair.rescue import rescue
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, kind_of, read_free_pages
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
 from tests.model.member_history import KEYS, History, read_v2
 

@@ -13,7 +13,7 @@ from etcdkit.base.disk_space import is_no_space
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 
 MEGABYTE: Final = 1024 * 1024
 # No clients are served meanwhile, and another thread copies the data: a slow poll is enough.

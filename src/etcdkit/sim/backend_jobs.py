@@ -1,6 +1,6 @@
 """Background jobs of a simulated store: exports its content, and installs that of a received snapshot.
 
-They have the interfaces of storage.backend.export_job and install_job. A file is a copy of the tables.
+They have the interfaces of storage.backend.jobs.export_job and install_job. A file is a copy of the tables.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 
 from etcdkit.sim.backend import Database, Tables, VirtualBackend
 from etcdkit.sim.disk import Disk
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 
 
 class VirtualExport:

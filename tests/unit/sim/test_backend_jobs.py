@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.sim.backend_jobs import JobBackend
 from etcdkit.sim.disk import Disk
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.schema import buckets
 
 FILE = Path("7.snap.db")

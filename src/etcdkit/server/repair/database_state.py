@@ -19,11 +19,11 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.page_file import PageFile, Roots
-from etcdkit.storage.backend.salvage import Gap, Salvage, read_pages
+from etcdkit.storage.backend.pages.page_file import PageFile, Roots
+from etcdkit.storage.backend.salvage.unfinished_commit import Item, read_unfinished
+from etcdkit.storage.backend.salvage.verified_salvage import read_verified
+from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_pages
 from etcdkit.storage.backend.store_version import expects_checksums
-from etcdkit.storage.backend.unfinished_commit import Item, read_unfinished
-from etcdkit.storage.backend.verified_salvage import read_verified
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket

@@ -19,7 +19,7 @@ from etcdkit.server.repair.log_replay import OfflineApplier, find_v3_request, pu
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.salvage import Gap
+from etcdkit.storage.backend.salvage.walk import Gap
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import decode_revision, encode_revision
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.storage.backend.bucket_store import ServerBackend
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 
 
 class ExportStream:

@@ -34,7 +34,7 @@ from etcdkit.server.snapshot.create import SnapshotCreator
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.backend.bucket_store import Install, ServerBackend
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.import_bolt import build_version
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalBatch, WalSnapshot

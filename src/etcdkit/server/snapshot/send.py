@@ -30,7 +30,7 @@ from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
 
 # Each needs a process until the follower has received it; further followers wait.

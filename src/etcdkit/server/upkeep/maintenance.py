@@ -28,7 +28,7 @@ from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.hashing import HashJob
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024

@@ -24,7 +24,7 @@ from typing import Final
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.hash_kv import SLICE_RECORDS, KvHash, hash_around_compaction
 from etcdkit.state.mvcc.keyspace import Keyspace
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 
 # Upstream's hashStorageMaxSize.
 KEPT_MAX: Final = 10

@@ -29,18 +29,18 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.storage.backend.checksums.migration import add_checksums
+from etcdkit.storage.backend.checksums.scrub import scrub_steps
 from etcdkit.storage.backend.committer import Committer
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
-from etcdkit.storage.backend.defragment_job import DefragmentJob
-from etcdkit.storage.backend.export_job import ExportJob
 from etcdkit.storage.backend.hashing import HashJob
-from etcdkit.storage.backend.install_job import InstallJob
-from etcdkit.storage.backend.jobs import Jobs
+from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
+from etcdkit.storage.backend.jobs.export_job import ExportJob
+from etcdkit.storage.backend.jobs.install_job import InstallJob
+from etcdkit.storage.backend.jobs.runner import Jobs
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.map_size import MAP_BYTES
-from etcdkit.storage.backend.migration import add_checksums
 from etcdkit.storage.backend.reader import BackendReader
-from etcdkit.storage.backend.scrub import scrub_steps
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker

@@ -11,8 +11,8 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
-from etcdkit.storage.backend.defragment_job import DefragmentJob
 from etcdkit.storage.backend.hashing import HashJob
+from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.schema.buckets import Bucket

@@ -15,7 +15,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.commit import Commit
-from etcdkit.storage.backend.jobs import Job, Jobs
+from etcdkit.storage.backend.jobs.runner import Job, Jobs
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreVersion

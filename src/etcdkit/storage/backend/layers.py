@@ -24,13 +24,13 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
 from etcdkit.storage.backend.cache import ValueCache
+from etcdkit.storage.backend.checksums.verifier import Verifier
 from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.full_disk import explain_failure
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
 from etcdkit.storage.backend.store_version import StoreVersion
-from etcdkit.storage.backend.verifier import Verifier
 from etcdkit.storage.backend.view import BackendView
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.schema import buckets, meta

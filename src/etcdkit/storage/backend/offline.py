@@ -15,7 +15,7 @@ from types import TracebackType
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.defragment_job import verify_copy
+from etcdkit.storage.backend.jobs.defragment_job import verify_copy
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, expects_checksums
 from etcdkit.storage.schema import buckets

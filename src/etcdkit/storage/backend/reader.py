@@ -14,11 +14,11 @@ import lmdb
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, items_between
+from etcdkit.storage.backend.checksums.verifier import RangeVerifier, Verifier
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.long_keys import real_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
-from etcdkit.storage.backend.verifier import RangeVerifier, Verifier
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 

@@ -28,9 +28,8 @@ from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory, write_atomically
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.checksums import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.checksums.blocks import DATABASE, items_of_empty_store
 from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
-from etcdkit.storage.backend.file_format import ENGINES, OWN_FORMAT, read_format
 from etcdkit.storage.backend.map_size import (
     MAP_BYTES,
     NO_ADDRESSES_HINT,
@@ -39,8 +38,9 @@ from etcdkit.storage.backend.map_size import (
     has_room,
     is_nearly_full,
 )
-from etcdkit.storage.backend.page_check import check_pages
-from etcdkit.storage.backend.wholeness import check_whole
+from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT, read_format
+from etcdkit.storage.backend.pages.page_check import check_pages
+from etcdkit.storage.backend.pages.wholeness import check_whole
 from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal.files import preallocate

@@ -5,7 +5,7 @@ from __future__ import annotations
 from operator import itemgetter
 from typing import Any
 
-from etcdkit.storage.backend.checksum_writer import ChecksumWriter
+from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter
 from etcdkit.storage.backend.long_keys import stored_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.schema import buckets

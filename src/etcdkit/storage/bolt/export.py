@@ -36,7 +36,7 @@ from etcdkit.base import system
 from etcdkit.base.disk_space import RESERVE_BYTES, check_room
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.export_job import EXIT_DAMAGED
+from etcdkit.storage.backend.jobs.export_job import EXIT_DAMAGED
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter

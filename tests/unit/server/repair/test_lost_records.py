@@ -12,7 +12,7 @@ from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.checksums import checksum_of
+from etcdkit.storage.backend.checksums.blocks import checksum_of
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 from tests.unit.server.repair.test_log_replay import entry, v2

@@ -19,7 +19,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
-from etcdkit.storage.backend.export_job import ExportJob
+from etcdkit.storage.backend.jobs.export_job import ExportJob
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import MemberOnDisk, open_member
 

@@ -16,7 +16,7 @@ import pytest
 
 from etcdkit.base.disk_space import RESERVE_BYTES
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.bolt import export
 from etcdkit.storage.schema.buckets import KEY

@@ -9,8 +9,8 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.install_job import InstallJob
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.install_job import InstallJob
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.import_bolt import build_version

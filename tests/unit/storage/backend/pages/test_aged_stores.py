@@ -9,10 +9,10 @@ import pytest
 from lmdb.verify import verify
 
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.storage.backend.page_check import check_pages
-from etcdkit.storage.backend.page_file import BRANCH, MAGIC, PageFile, children_of, read_free_pages
-from etcdkit.storage.backend.salvage import read_pages
-from etcdkit.storage.backend.wholeness import check_whole
+from etcdkit.storage.backend.pages.page_check import check_pages
+from etcdkit.storage.backend.pages.page_file import BRANCH, MAGIC, PageFile, children_of, read_free_pages
+from etcdkit.storage.backend.pages.wholeness import check_whole
+from etcdkit.storage.backend.salvage.walk import read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 

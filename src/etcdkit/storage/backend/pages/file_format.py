@@ -10,7 +10,7 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from etcdkit.storage.backend.page_file import MAGIC, PAGE_SIZES
+from etcdkit.storage.backend.pages.page_file import MAGIC, PAGE_SIZES
 
 OWN_FORMAT: Final = 1
 # The major version of LMDB that reads a format: py-lmdb's `lib_version`.

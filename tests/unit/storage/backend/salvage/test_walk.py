@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, OVERFLOW, PageFile, kind_of, read_free_pages
-from etcdkit.storage.backend.salvage import Gap, Salvage, read_pages
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, PageFile, kind_of, read_free_pages
+from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.unit.storage.stored import open_without_checksums

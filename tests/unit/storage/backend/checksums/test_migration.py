@@ -10,7 +10,8 @@ from contextlib import closing
 
 import pytest
 
-from etcdkit.storage.backend import Backend, migration
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums import migration
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.backend.store_version import expects_checksums
@@ -24,7 +25,8 @@ from tests.unit.storage.stored import open_without_checksums
 DATA = "store/00000001/data.mdb"
 KILLED_AFTER_ONE_STEP = """
 import logging, os, sys
-from etcdkit.storage.backend import Backend, migration
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums import migration
 migration.STEP_CHUNKS, step = 1, migration._step
 migration._step = lambda *arguments: step(*arguments) and os.kill(os.getpid(), 9)
 Backend.open(sys.argv[1], log=logging.getLogger()).close()

@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from etcdkit.base.varint import decode_varint
-from etcdkit.storage.backend.checksums import (
+from etcdkit.storage.backend.checksums.blocks import (
     CHECKSUM_BYTES,
     DATABASE,
     TOTALS_KEY,
@@ -24,8 +24,8 @@ from etcdkit.storage.backend.checksums import (
     decode_totals,
 )
 from etcdkit.storage.backend.long_keys import stored_item
-from etcdkit.storage.backend.page_file import BRANCH, LEAF, PageFile, Roots, children_of, kind_of, nodes_of
-from etcdkit.storage.backend.salvage import Gap, Salvage, Take, item_of, read_databases, read_pages
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, Roots, children_of, kind_of, nodes_of
+from etcdkit.storage.backend.salvage.walk import Gap, Salvage, Take, item_of, read_databases, read_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.page_file import PageFile, read_free_pages
+from etcdkit.storage.backend.pages.page_file import PageFile, read_free_pages
 from etcdkit.storage.rescue_command import rescue_hint
 
 

@@ -12,7 +12,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.page_file import (
+from etcdkit.storage.backend.pages.page_file import (
     BRANCH,
     LEAF,
     NO_PAGE,

@@ -4,7 +4,7 @@ import struct
 
 from google_crc32c import extend
 
-from etcdkit.storage.backend.checksums import Block, checksum_of, checksum_of_keys, checksums_of, decode_block
+from etcdkit.storage.backend.checksums.blocks import Block, checksum_of, checksum_of_keys, checksums_of, decode_block
 from etcdkit.storage.schema import buckets
 
 

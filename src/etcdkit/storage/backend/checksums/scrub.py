@@ -11,7 +11,7 @@ from collections.abc import Callable, Generator
 from contextlib import closing
 from typing import Final
 
-from etcdkit.storage.backend.checksums import Total
+from etcdkit.storage.backend.checksums.blocks import Total
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreVersion

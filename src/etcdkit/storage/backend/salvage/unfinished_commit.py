@@ -7,7 +7,7 @@ copy. Only entries that the log held are committed to the store, so the records 
 from __future__ import annotations
 
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.storage.backend.page_file import LEAF, PageFile, Roots, kind_of, nodes_of, read_free_pages
+from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, Roots, kind_of, nodes_of, read_free_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.recognise import is_valid

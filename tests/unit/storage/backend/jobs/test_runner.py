@@ -13,10 +13,10 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.defragment_job import DefragmentJob
-from etcdkit.storage.backend.export_job import OPEN_SECONDS_MAX, ExportJob
 from etcdkit.storage.backend.hashing import HashJob
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
+from etcdkit.storage.backend.jobs.export_job import OPEN_SECONDS_MAX, ExportJob
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets

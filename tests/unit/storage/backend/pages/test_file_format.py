@@ -9,8 +9,8 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.file_format import read_format
 from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.backend.pages.file_format import read_format
 from etcdkit.storage.schema import buckets
 
 ITEMS = [(b"%05d" % number, bytes(number)) for number in range(0, 5000, 50)]

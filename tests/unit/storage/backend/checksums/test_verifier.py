@@ -9,7 +9,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.jobs import JobError
+from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY

@@ -1,4 +1,4 @@
-"""Compares what one LMDB transaction reads with the checksums (see checksums.py). Every mismatch is StoreDamaged.
+"""Compares what one LMDB transaction reads with the checksums (see blocks.py). Every mismatch is StoreDamaged.
 
 a record was found     its checksum is in the block that covers its key
 a record was not       the keys of that block are intact, and it is not among them
@@ -14,7 +14,7 @@ from itertools import islice
 from typing import Any
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.checksums import (
+from etcdkit.storage.backend.checksums.blocks import (
     CHECKSUM_BYTES,
     TOTALS_KEY,
     Block,

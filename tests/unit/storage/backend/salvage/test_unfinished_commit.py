@@ -6,8 +6,8 @@ from pathlib import Path
 
 from etcdkit.state.mvcc.key_value import encode_key_value
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.page_file import PageFile
-from etcdkit.storage.backend.unfinished_commit import read_unfinished
+from etcdkit.storage.backend.pages.page_file import PageFile
+from etcdkit.storage.backend.salvage.unfinished_commit import read_unfinished
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.records import encode_lease, encode_lease_id
 from etcdkit.storage.schema.revisions import encode_revision

@@ -18,7 +18,7 @@ from typing import Final, Protocol
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.jobs import Host, JobError
+from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker

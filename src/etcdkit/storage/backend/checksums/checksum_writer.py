@@ -1,4 +1,4 @@
-"""Updates blocks and totals in a write transaction (see checksums.py).
+"""Updates blocks and totals in a write transaction (see blocks.py).
 
 A block is verified before it is changed, and the checksums of its other records are copied, never computed again. So a
 write cannot make damage look valid.
@@ -9,7 +9,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import Any, Final
 
-from etcdkit.storage.backend.checksums import (
+from etcdkit.storage.backend.checksums.blocks import (
     BOUND_BYTES_MAX,
     CHECKSUM_BYTES,
     TOTALS_KEY,
@@ -20,8 +20,8 @@ from etcdkit.storage.backend.checksums import (
     encode_totals,
     split_checksums,
 )
+from etcdkit.storage.backend.checksums.verifier import Verifier
 from etcdkit.storage.backend.store_version import StoreVersion
-from etcdkit.storage.backend.verifier import Verifier
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 

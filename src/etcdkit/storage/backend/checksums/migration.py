@@ -22,8 +22,8 @@ import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.storage.backend.checksum_writer import ChecksumWriter
-from etcdkit.storage.backend.checksums import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.checksums.blocks import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.reader import CHUNK_ITEMS

@@ -22,7 +22,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.damage import CRASH_SIGNALS
-from etcdkit.storage.backend.jobs import Host, JobError
+from etcdkit.storage.backend.jobs.runner import Host, JobError
 
 # Starting Python takes 0.1 s, or perhaps 10 s on a machine that swaps. Commits are held back during this time.
 OPEN_SECONDS_MAX: Final = 30.0
@@ -116,7 +116,7 @@ class ExportJob:
 
     def _start_child(self, now: float) -> None:
         # The child must import the same sources, wherever the embedding program found them.
-        sources = os.fspath(Path(__file__).resolve().parents[3])
+        sources = os.fspath(Path(__file__).resolve().parents[4])
         path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
         # -P: no module of the working directory may replace one of ours, or of Python's.
         command = [sys.executable, "-P", "-m", "etcdkit.storage.bolt.export"]

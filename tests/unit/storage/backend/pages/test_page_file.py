@@ -1,11 +1,11 @@
-"""Pages are read without trust; that their items are right is shown by test_salvage.py."""
+"""Pages are read without trust; that their items are right is shown by salvage/test_walk.py."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.page_file import LEAF, PageFile, children_of, kind_of, nodes_of
+from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, children_of, kind_of, nodes_of
 
 
 def test_both_metas_are_found_and_noise_is_no_page(tmp_path: Path) -> None:

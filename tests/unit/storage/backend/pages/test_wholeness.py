@@ -12,7 +12,7 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.wholeness import check_whole
+from etcdkit.storage.backend.pages.wholeness import check_whole
 from etcdkit.storage.schema import buckets
 
 PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")

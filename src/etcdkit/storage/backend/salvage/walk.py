@@ -20,7 +20,7 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.long_keys import real_item
-from etcdkit.storage.backend.page_file import (
+from etcdkit.storage.backend.pages.page_file import (
     BRANCH,
     LEAF,
     NO_PAGE,

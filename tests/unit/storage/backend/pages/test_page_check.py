@@ -8,8 +8,8 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.page_check import check_pages
-from etcdkit.storage.backend.page_file import PageFile, kind_of, read_free_pages
+from etcdkit.storage.backend.pages.page_check import check_pages
+from etcdkit.storage.backend.pages.page_file import PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 

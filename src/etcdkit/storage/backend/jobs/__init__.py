@@ -1,0 +1,1 @@
+"""Long operations of a running backend, which advance step by step."""

@@ -1,0 +1,1 @@
+"""Reads what is left in a corrupt store, for the offline rescue."""
