@@ -14,6 +14,7 @@ etcd accepts too, mean the same.
 from __future__ import annotations
 
 import os
+import warnings
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -236,6 +237,11 @@ class Config(ServerSettings):
     @property
     def member_path(self) -> Path:
         return self.data_path / "member"
+
+    @property
+    def snap_path(self) -> Path:
+        warnings.warn('Config.snap_path is deprecated: use member_path / "snap"', DeprecationWarning, stacklevel=2)
+        return self.member_path / "snap"
 
     @property
     def wal_path(self) -> Path:

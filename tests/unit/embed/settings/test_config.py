@@ -17,6 +17,15 @@ def test_paths() -> None:
     assert Config(data_dir="d", wal_dir="w").wal_path == Path("w")
 
 
+def test_the_properties_of_the_first_release_remain():
+    config = Config(data_dir="d", heartbeat_interval_ms=50, election_timeout_ms=2000, quota_backend_bytes=7)
+
+    assert (config.election_ticks, config.tick_seconds) == (40, 0.05)
+    assert (config.quota_bytes, config.request_timeout_seconds) == (7, 9)
+    with pytest.warns(DeprecationWarning, match="use member_path"):
+        assert config.snap_path == Path("d/member/snap")
+
+
 def test_a_member_is_there_when_its_log_is(tmp_path: Path) -> None:
     config = Config(data_dir=str(tmp_path))
     assert not config.has_wal
