@@ -23,7 +23,7 @@ V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py le
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
 
-### To begin
+### Getting started
 
 run: setup            ## start a member on 127.0.0.1:2379 (its data in ./default.etcd); ARGS="--name x" adds flags
 	exec .venv/bin/etcd $(ARGS)
@@ -34,10 +34,10 @@ build:                ## compile the hot modules, for a member about twice as fa
 unit: dev             ## the unit tests that start no members or clusters: a minute on two cores
 	.venv/bin/python $(PYTEST) tests/tidy $(UNIT_TESTS) $(ARGS)
 
-test: dev             ## every package, the comparison with the real etcd, crashes, the simulator: 6 minutes on two cores
+test: dev             ## every package, the comparison with upstream, crashes, the simulator: 6 minutes on two cores
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh quick)" .venv/bin/python $(PYTEST) --part=quick $(ARGS)
 
-check: dev            ## style, types, import floors, generated code
+check: dev            ## style, types, import layers, generated code
 	.venv/bin/ruff check .
 	.venv/bin/ruff format --check .
 	.venv/bin/mypy
@@ -51,7 +51,7 @@ check: dev            ## style, types, import floors, generated code
 dev:                  ## build what changed, and install what tests need; ETCDKIT_PURE=1 compiles nothing from then on
 	@tools/setup.sh dev
 
-format: .venv/bin/ruff ## put imports in order, and lay the code out as `make check` wants it
+format: .venv/bin/ruff ## sort imports and format the code
 	.venv/bin/ruff check --select I --fix .
 	.venv/bin/ruff format .
 
@@ -64,10 +64,10 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 
 ### More tests; CI runs the first three after `make check` and `make test`
 
-test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds Go's etcd 3.5, 3.6 and 3.7
+test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
-test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml admits
+test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
 	.venv/bin/python tools/environment.py lowest
 	build/env-lowest/bin/python $(PYTEST) $(LIBRARY_TESTS) $(ARGS)
 
@@ -82,10 +82,10 @@ test-all:             ## test, then test-rest
 	$(MAKE) test
 	$(MAKE) test-rest
 
-browser: dev          ## the dashboard in Chromium, each view and action, ours and the real etcd: 2 minutes
+browser: dev          ## the dashboard in Chromium, each view and action, on etcdkit and upstream: 2 minutes
 	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
 
-scenarios: dev        ## replay the raft scenario files below DIR (default: those of Go's library, which test-rest fetches)
+scenarios: dev        ## replay the raft scenario files below DIR (default: those of etcd-io/raft, which test-rest fetches)
 	.venv/bin/python tools/scenarios.py $(DIR)
 
 ### Long runs with faults
@@ -96,61 +96,61 @@ sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
 	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_crash.py
 
-campaign: dev         ## clusters of 3 and 5 killed, paused, cut off, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
+campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \
 	tests/e2e/test_cluster_campaign.py tests/e2e/test_busy_catch_up.py
 
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), ours and the real etcd's
+client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), on etcdkit and upstream
 	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
 	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
 
-damage: dev           ## random damage to the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
+damage: dev           ## random corruption in the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
 	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/test_store_damage.py
 
-rescue-model: dev     ## rescues of randomly damaged members against a model, SEEDS of them (default 200, about 2 minutes)
+rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
 
 attacks: dev          ## hostile clients against a cluster, SECONDS each (default 30, about 25 minutes; needs an idle machine)
 	.venv/bin/python -m tests.e2e.attacks --seconds $(SECONDS) $(ARGS)
 
-### Beside Go's etcd and Kubernetes
+### With upstream etcd and Kubernetes
 
-bench: dev            ## ours and the real etcd in turn, a table of ratios: about an hour; ARGS="--only put" for less
+bench: dev            ## etcdkit and upstream in turn, a table of ratios: about an hour; ARGS="--only put" for less
 	@tools/clients.sh quick >/dev/null
 	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
 	.venv/bin/python -m benchmarks $(ARGS)
 
-v2-compare: dev       ## the v2 API of ours and of the real 3.4.23: the same 2,000 random requests, for each of ten seeds
+v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,000 random requests, for each of ten seeds
 	@tools/clients.sh quick >/dev/null
 	ETCDKIT_V2_SEEDS=10 ETCDKIT_V2_STEPS=2000 .venv/bin/python -m pytest tests/compat/test_v2_keys_real.py
 
-proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with the real etcd: about 3 minutes
+proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with upstream: about 3 minutes
 	ETCDKIT_THROUGH=gateway .venv/bin/python -m pytest --numprocesses=3 --dist=loadfile $(V3_TESTS)
 
-newer: dev .reference/3.6.17/etcdutl ## compare with a real etcd 3.6, built from its source: needs Go
+newer: dev .reference/3.6.17/etcdutl ## compare with upstream 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/test_etcdutl_newer_real.py
 
-round-trip: dev       ## 100,000 keys from Go's etcd to ours and back, with 20 kills; and all restores of points in time
+round-trip: dev       ## 100,000 keys from upstream to etcdkit and back, with 20 kills; and all point-in-time restores
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
 	.venv/bin/python -m pytest tests/compat/test_round_trip_real.py tests/compat/test_point_in_time_real.py
 
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
 
-### To publish
+### Publishing
 
 docs:                 ## the documentation site, into build/site
 	@tools/build_docs.sh
 
-screenshots: dev      ## take the pictures in docs/dashboard again: 2 minutes
+screenshots: dev      ## renew the screenshots in docs/dashboard: 2 minutes
 	.venv/bin/python -m tests.screenshots
 
-wheels:               ## the sources, a portable wheel, and a compiled one for each Python at hand, into dist: minutes for each
+wheels:               ## the sources, a portable wheel, and a compiled one for each installed Python, into dist: minutes for each
 	@tools/build_wheels.sh
 
-wheel-test: dev       ## install the wheels in dist where nothing else is, and run them
+wheel-test: dev       ## install the wheels in dist into an empty environment, and run them
 	ETCDKIT_WHEELS=dist .venv/bin/python -m pytest tests/clients/test_wheels.py
 
 deploy-test: dev      ## as root: the units under systemd, the image, off-site backups; ARGS="-k image" for one part
