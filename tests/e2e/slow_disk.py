@@ -27,3 +27,13 @@ def slow_disk(folder: Path, sync_ms: int = SYNC_MS) -> dict[str, str]:
 def hanging_disk(folder: Path) -> dict[str, str]:
     """Return the environment of a member whose syncs hang while the folder has a file `hang-PID`."""
     return slow_disk(folder, 1) | {"SLOW_DISK_MS": "0", "HANGING_DISK": str(folder / "hang-")}
+
+
+def changing_disk(folder: Path) -> dict[str, str]:
+    """Return the environment of a member whose syncs take as long as `set_sync_ms` says."""
+    return slow_disk(folder, 1) | {"SLOW_DISK_MS": "0", "CHANGING_DISK": str(folder / "delay-")}
+
+
+def set_sync_ms(folder: Path, pid: int, sync_ms: int) -> None:
+    with (folder / f"delay-{pid}").open("ab") as mark:
+        mark.truncate(sync_ms)

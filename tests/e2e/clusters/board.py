@@ -32,6 +32,9 @@ class Board:
         self.size = len(ids)
         self.endpoints = [member.endpoint for member in cluster.members]
 
+    def client(self, number: int, **options: float) -> AsyncRpcClient:
+        return AsyncRpcClient([self.endpoints[number]], **options)
+
     # -- what can be done to it
 
     def start(self, number: int) -> None:
@@ -69,7 +72,7 @@ class Board:
 
     async def _says_it_leads(self, number: int) -> bool:
         try:
-            async with AsyncRpcClient([self.endpoints[number]], dial_timeout=1.0) as client:
+            async with self.client(number, dial_timeout=1.0) as client:
                 status = await client.maintenance.status(timeout=1.0)
         except EtcdError:
             return False
@@ -79,7 +82,7 @@ class Board:
         """Wait until every member answers a linearizable read, one after the other."""
         for number in range(self.size):
             self.check_alive()
-            async with asyncio.timeout(PATIENCE_SECONDS), AsyncRpcClient([self.endpoints[number]]) as client:
+            async with asyncio.timeout(PATIENCE_SECONDS), self.client(number) as client:
                 while not await _reads(client):
                     await asyncio.sleep(0.05)
 
@@ -88,8 +91,8 @@ class Board:
         async with asyncio.timeout(PATIENCE_SECONDS):
             while True:
                 found = []
-                for endpoint in self.endpoints:
-                    async with AsyncRpcClient([endpoint]) as client:
+                for number in range(self.size):
+                    async with self.client(number) as client:
                         await client.kv.get(b"c/")  # linearizable: it has applied what the others have
                         answer = await client.maintenance.hash_kv(0)
                         found.append((answer.header.revision, answer.hash))
@@ -99,7 +102,7 @@ class Board:
     async def history(self, number: int, last_revision: int) -> list[tuple[int, bytes, bytes]]:
         """Return all events (revision, key, value) up to a revision as a member tells them."""
         events: list[tuple[int, bytes, bytes]] = []
-        async with asyncio.timeout(PATIENCE_SECONDS), AsyncRpcClient([self.endpoints[number]]) as client:
+        async with asyncio.timeout(PATIENCE_SECONDS), self.client(number) as client:
             watcher = client.watch(watch_request(b"c/", prefix=True, start_revision=1))
             while not events or events[-1][0] < last_revision:
                 response = await watcher.read()

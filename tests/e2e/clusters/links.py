@@ -96,9 +96,7 @@ class Links:
     async def _serve(self, number: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         to_member: asyncio.StreamWriter | None = None
         try:
-            head = await reader.readuntil(b"\r\n\r\n")
-            found = SERVER_FROM.search(head)
-            dialer = self.member_ids.get(int(found[1], 16), STRANGER) if found else STRANGER
+            head, dialer = await self._identify(reader, writer)
             await self._wait_open(dialer, number)
             from_member, to_member = await asyncio.open_connection("127.0.0.1", self._listen_ports[number])
             self._writers.append(to_member)
@@ -119,6 +117,12 @@ class Links:
             for stream in (writer, to_member):
                 if stream is not None:
                     stream.close()
+
+    async def _identify(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> tuple[bytes, int]:
+        """Return the bytes that were read to find the member that dials, and its number."""
+        head = await reader.readuntil(b"\r\n\r\n")
+        found = SERVER_FROM.search(head)
+        return head, self.member_ids.get(int(found[1], 16), STRANGER) if found else STRANGER
 
     async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, source: int, target: int) -> None:
         while data := await reader.read(PIECE_BYTES):
