@@ -26,7 +26,7 @@ repos:
         pass_filenames: false
         files: \.(py|md)$
       - id: lint-imports
-        name: import floors
+        name: import layers
         entry: .venv/bin/lint-imports
         language: system
         pass_filenames: false

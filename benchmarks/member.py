@@ -58,7 +58,7 @@ class Contender(enum.Enum):
         else:
             path = named_reference() or (CURRENT_ETCD if CURRENT_ETCD.exists() else ETCD_35)
         if path.is_dir():
-            raise BenchError(f"{path} is a folder: name the program in it")
+            raise BenchError(f"{path} is a directory: name the program in it")
         if not os.access(path, os.X_OK):
             raise BenchError(f"{path} is missing: `make bench` sets up what can be had")
         return path

@@ -16,7 +16,7 @@ groups:
         expr: "sum by (job) (up{job=~\".*etcd.*\"} == bool 1) < ((count by (job) (up{job=~\".*etcd.*\"}) + 1) / 2)"
         for: 3m
         labels: {severity: critical}
-        annotations: {summary: "Of {{ $labels.job }} fewer than a majority of members answer."}
+        annotations: {summary: "Too few members of {{ $labels.job }} answer for a quorum."}
       - alert: EtcdkitLeaderChangesOften
         expr: "increase(etcd_server_leader_changes_seen_total[15m]) > 3"
         for: 5m

@@ -105,12 +105,12 @@ def test_an_emptied_cluster_pushes_nothing_out(flags, server, tmp_path, capfd):
     put(server, "key=new")
     save(server, folder, "--keep=2", *flags)
 
-    assert ["history 1 has ended" in text for text in printed] == [True, False, False]
+    assert ["timeline 1 has ended" in text for text in printed] == [True, False, False]
     assert list_archives(folder)[:2] == old and metrics(folder)["history"] == 2
     run(["snapshot", "ls", str(folder)])
     first, second = capfd.readouterr().out.splitlines()
-    assert first.startswith("history 1 (ended): revisions 2 to 3, ") and second.startswith("history 2 (newest): ")
-    with pytest.raises(Exit, match=r"can mean 2 histories; choose with --history:\n  history 1 .*\n  history 2 "):
+    assert first.startswith("timeline 1 (ended): revisions 2 to 3, ") and second.startswith("timeline 2 (newest): ")
+    with pytest.raises(Exit, match=r"can mean 2 timelines; choose with --history:\n  timeline 1 .*\n  timeline 2 "):
         restore(folder, "--revision=2")
     assert restore(folder, "--revision=2", "--history=1") == {"key": "old1"}
     assert restore(folder, "--history=2") == {"key": "new"}
@@ -139,7 +139,7 @@ def test_the_service_saves_the_last_writes_and_makes_no_hasty_archive(server, st
     journal = folder / "times.journal"
     wait_until(lambda: journal.exists() and f" {revision}\n" in journal.read_text())
     moment = format_time(now_ms())
-    with pytest.raises(Exit, match=r"(?s)do not cover .*history 1 covers .*when it is stopped"):
+    with pytest.raises(Exit, match=r"(?s)do not cover .*timeline 1 covers .*when it is stopped"):
         restore(folder, f"--at={moment}")
 
     empty(server, tmp_path)
@@ -207,7 +207,7 @@ def test_missing_files_are_noticed(server, tmp_path, capfd):
         save(server, folder, "--incremental")
     names = [archive.path.name for archive in list_archives(folder)]
 
-    for at, text in ((0, "full archive of history 1 is"), (1, "revisions 3 to 3 are"), (3, f"{names[3]} is")):
+    for at, text in ((0, "full archive of timeline 1 is"), (1, "revisions 3 to 3 are"), (3, f"{names[3]} is")):
         copy = shutil.copytree(folder, tmp_path / f"without-{at}", ignore=shutil.ignore_patterns(names[at]))
         with pytest.raises(Exit, match=f"{text} missing"):
             run(["snapshot", "verify", str(copy)])
@@ -351,12 +351,12 @@ def test_folders_of_the_release_are_read(released, capfd):
     assert restore(released / "empty", "--revision=1") == {}
     assert restore(released / "restored", "--revision=4", "--history=1") == {"config": "bad", "lock": "x"}
     assert restore(released / "restored", "--revision=8")["config"] == "good"
-    with pytest.raises(Exit, match="can mean 2 histories"):
+    with pytest.raises(Exit, match="can mean 2 timelines"):
         restore(released / "restored", "--revision=4")
     capfd.readouterr()
 
     restore(released / "mixed", "--revision=7")
-    assert "they may mix two histories" in capfd.readouterr().err
+    assert "they may mix two timelines" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize(("name", "histories"), [("plain", 1), ("empty", 1), ("restored", 3), ("mixed", 2)])

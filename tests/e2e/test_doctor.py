@@ -347,11 +347,9 @@ def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):
             first,
             ["quorum", "members", "authentication", "not-checked"],
             *flags,
-            until=lambda found: "majority" in str(found),
+            until=lambda found: "has a quorum" in str(found),
         )
-        assert (
-            found["quorum"]["text"] == "The cluster has its majority, but only 1 of 3 voters answer and have a leader."
-        )
+        assert found["quorum"]["text"] == "The cluster has a quorum, but only 1 of 3 voters answer and have a leader."
         assert found["quorum"]["severity"] == "warning"
         assert "systemctl" not in str(found)
         assert found["authentication"]["text"].endswith(f" at {cluster.endpoints[0]}.")

@@ -66,9 +66,9 @@ def check_is_whole(path: str) -> None:
     """Raise AdminError if the argument of a plain restore is an incremental archive, or a folder of archives."""
     with suppress(OSError):
         if list_archives(Path(path)) and not os.path.exists(os.path.join(path, "member")):
-            raise InvalidSetting(f"{path} is a folder of archives: `etcdutl snapshot restore` needs --at or --revision")
+            raise InvalidSetting(f"{path} is a backup directory: `etcdutl snapshot restore` needs --at or --revision")
     if is_incremental(path):
-        raise InvalidSetting("this archive has only what changed: restore its folder, with --at or --revision")
+        raise InvalidSetting("this archive is incremental: restore its directory, with --at or --revision")
 
 
 def is_incremental(path: str) -> bool:
@@ -117,7 +117,7 @@ def choose_point(folder: Path, wanted: PointInTime, log: AdminLog) -> tuple[Hist
     if wanted.history is not None:
         allowed = [history for history in histories if history.number == wanted.history]
         if not allowed:
-            raise NotArchived(f"there is no history {wanted.history}:{_listed(histories, histories)}")
+            raise NotArchived(f"there is no timeline {wanted.history}:{_listed(histories, histories)}")
     if wanted.at is not None:
         history, revision = _choose_by_time(allowed, histories, round(wanted.at.timestamp() * 1000), log)
     else:
@@ -165,7 +165,7 @@ def _choose_by_time(
         times = [record.time_ms for record in records[history.number]]
         if times:
             span = f"{format_time(min(times))} to {format_time(max(times))}"
-            covered += f"\n  history {history.number} covers {span}, up to revision {last_revision(history.archives)}"
+            covered += f"\n  timeline {history.number} covers {span}, up to revision {last_revision(history.archives)}"
             if min(times) <= time_ms <= max(times):
                 found.append(history)
     if not found:
@@ -184,7 +184,7 @@ def _choose_by_time(
 
 def _only_one(found: Sequence[History], histories: Sequence[History], what: str) -> History:
     if len(found) > 1:
-        raise NotArchived(f"{what} can mean {len(found)} histories; choose with --history:{_listed(found, histories)}")
+        raise NotArchived(f"{what} can mean {len(found)} timelines; choose with --history:{_listed(found, histories)}")
     return found[0]
 
 
@@ -199,7 +199,7 @@ def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
         try:
             verify_archive(archive.path)
         except ArchiveDamaged as error:
-            raise ArchiveDamaged(f"{archive.path} is damaged: {error}") from None
+            raise ArchiveDamaged(f"{archive.path} is corrupt: {error}") from None
     if len(chain) == 1:
         return
     read_state(chain)
@@ -208,7 +208,7 @@ def check_chain(chain: Sequence[Archive], log: AdminLog) -> None:
         _check_revisions_grow(unproven)
         log.warn(
             f"an older version wrote {len(unproven)} of these archives, from {unproven[0].path.name} on. "
-            "If the cluster was restored in that time, they may mix two histories"
+            "If the cluster was restored in that time, they may mix two timelines"
         )
     log.info(f"Users and roles are those of {format_time(chain[0].time_ms)}")
 
@@ -220,7 +220,7 @@ def _check_revisions_grow(archives: Sequence[Archive]) -> None:
         for record in read_noted(archive):
             if record.revision < reached:
                 raise ArchiveDamaged(
-                    f"{archive.path} mixes two histories: the cluster went back from revision {reached} to "
+                    f"{archive.path} mixes two timelines: the cluster went back from revision {reached} to "
                     f"{record.revision} before {format_time(record.time_ms)}"
                 )
             reached = record.revision

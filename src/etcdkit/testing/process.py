@@ -78,7 +78,7 @@ class _Launcher:
         while not answer.endswith(b"\n"):
             part = self._socket.recv(4096)
             if not part:
-                raise RuntimeError("the launcher of the members has ended")
+                raise RuntimeError("the launcher of the members has exited")
             answer += part
         result: dict[str, Any] = json.loads(answer)
         return result

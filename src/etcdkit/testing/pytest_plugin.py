@@ -65,7 +65,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         factories.EXECUTABLE_OPTION,
         metavar="PATH",
         default="",
-        help="run the tests on this program, such as Go's etcd, instead of etcdkit's",
+        help="run the tests on this program, such as upstream etcd, instead of etcdkit's",
     )
     group.addoption(
         factories.ENDPOINTS_OPTION,

@@ -61,7 +61,7 @@ def run(tmp_path, *arguments):
     )
 
 
-@pytest.mark.parametrize("name, problem", [("etcd-old", "is missing"), ("bin", "is a folder")])
+@pytest.mark.parametrize("name, problem", [("etcd-old", "is missing"), ("bin", "is a directory")])
 def test_another_etcd_beside_the_named_reference_is_not_measured_instead(tmp_path, name, problem):
     (tmp_path / "bin").mkdir()
     (tmp_path / "etcd").symlink_to(shutil.which("false"))

@@ -103,4 +103,4 @@ def read_fingerprints(archive: Archive) -> tuple[int, int] | None:
 
 
 def _other_history(archive: Archive) -> ArchiveDamaged:
-    return ArchiveDamaged(f"{archive.path} does not continue the archives before it: it has changes of another history")
+    return ArchiveDamaged(f"{archive.path} does not continue the archives before it: it belongs to another timeline")

@@ -86,7 +86,7 @@ def format_index(histories: Sequence[History]) -> str:
 def list_lost_ends(folder: Path, history: History, *, is_newest: bool) -> list[str]:
     """Return a sentence for each archive that the index has after the end of a history. Retention removes none such."""
     return [
-        f"{name} is missing: {INDEX_NAME} lists it after the last archive of history {history.number}"
+        f"{name} is missing: {INDEX_NAME} lists it after the last archive of timeline {history.number}"
         for name, number in _read_index(folder)[0].items()
         if name > history.archives[-1].path.name and (is_newest or number == history.number)
         if parse_name(Path(name)) and not (folder / name).exists()

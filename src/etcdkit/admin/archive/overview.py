@@ -15,7 +15,7 @@ def describe_history(history: History, histories: Sequence[History]) -> str:
     archives = history.archives
     full = sum(archive.is_full for archive in archives)
     return (
-        f"history {history.number} ({'newest' if history is histories[-1] else 'ended'}): "
+        f"timeline {history.number} ({'newest' if history is histories[-1] else 'ended'}): "
         f"revisions {first_revision(archives)} to {last_revision(archives)}, "
         f"saved {format_time(archives[0].time_ms)} to {format_time(archives[-1].time_ms)}, "
         f"{full} full and {len(archives) - full} incremental"
@@ -32,7 +32,7 @@ def list_gaps(histories: Sequence[History]) -> Iterator[str]:
             if reached or archive.is_full:
                 reached = max(reached, archive.revision)
         if not reached:
-            yield f"the full archive of history {history.number} is missing"
+            yield f"the full archive of timeline {history.number} is missing"
         yield from list_lost_ends(history.archives[0].path.parent, history, is_newest=history is histories[-1])
 
 

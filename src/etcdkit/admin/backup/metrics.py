@@ -23,7 +23,7 @@ def format_metrics(histories: Sequence[History], *, now: float, seconds: float, 
         ("last_attempt_timestamp_seconds", "When the last attempt ended.", f"{now:.3f}"),
         ("last_attempt_successful", "Whether it made an archive, and all steps worked.", int(is_successful)),
         ("last_attempt_duration_seconds", "How long it took.", f"{seconds:.3f}"),
-        ("archives", "Number of archives in the folder.", len(archives)),
+        ("archives", "Number of archives in the directory.", len(archives)),
         ("archives_pending", "Archives for which --after-save has not succeeded.", sum(map(is_pending, archives))),
     ]
     if archives:
@@ -33,7 +33,7 @@ def format_metrics(histories: Sequence[History], *, now: float, seconds: float, 
             ("newest_timestamp_seconds", "When the newest archive was complete.", f"{saved:.3f}"),
             ("newest_size_bytes", "Size of the newest archive.", newest.path.stat().st_size),
             ("newest_revision", "Last revision in the newest archive.", newest.revision),
-            ("history", "Number of the newest history: it grows if the cluster is restored.", histories[-1].number),
+            ("history", "Number of the newest timeline; a restored cluster starts a new one.", histories[-1].number),
         ]
     return "".join(
         f"# HELP etcd_backup_{name} {text}\n# TYPE etcd_backup_{name} gauge\netcd_backup_{name} {value}\n"

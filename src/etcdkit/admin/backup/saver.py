@@ -36,7 +36,7 @@ DAMAGED_SUFFIX: Final = ".damaged"
 RETRY_SECONDS: Final = 60.0
 # How often a pause looks for the end of --after-save, and for a stop.
 LOOK_SECONDS: Final = 0.2
-WITHOUT_MAJORITY: Final = "a member without a majority answers only `etcdctl snapshot save FILE`"
+WITHOUT_MAJORITY: Final = "a member without a quorum answers only `etcdctl snapshot save FILE`"
 # What can fail. A full archive beside the incremental ones counts for itself: they must not hide its failure.
 ARCHIVE, FULL_BESIDE, AFTER_SAVE = "archive", "full archive beside", "after-save"
 
@@ -95,7 +95,7 @@ class Saver:
             if not verdict.is_same:
                 cause = "a compaction has left none of its keys, as if " if verdict.is_doubtful else ""
                 self.log.warn(
-                    f"history {histories[-1].number} has ended: {cause}the cluster was restored, emptied or "
+                    f"timeline {histories[-1].number} has ended: {cause}the cluster was restored, emptied or "
                     "replaced. Its archives are kept"
                 )
 
@@ -221,4 +221,4 @@ def check_part(part: Path) -> ArchiveSummary:
         kept = part.with_suffix(DAMAGED_SUFFIX)
         with reported(part):
             os.replace(part, kept)
-        raise AdminError(f"the snapshot is damaged: {error}; it was kept as {kept}") from None
+        raise AdminError(f"the snapshot is corrupt: {error}; it was kept as {kept}") from None

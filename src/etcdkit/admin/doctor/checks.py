@@ -55,7 +55,7 @@ def check_quorum(facts: ClusterFacts) -> Iterator[Finding]:
     if not facts.members:
         yield _describe_silence(facts)
     elif facts.has_hidden_voters:
-        yield Finding(f"The cluster has its majority, but only {working}.", command if stuck else _reach_all(facts))
+        yield Finding(f"The cluster has a quorum, but only {working}.", command if stuck else _reach_all(facts))
     elif facts.may_fail < 0:
         command += (
             ""
@@ -76,7 +76,7 @@ def _describe_silence(facts: ClusterFacts) -> Finding:
         text = f"{', '.join(led)} runs and has a leader, but completes no request ({facts.list_error})."
         return Finding(text, _LOOK_AT_DISKS.format("all members"), True)
     if facts.leader_by_endpoint:
-        text = f"{', '.join(facts.leader_by_endpoint)} runs, but has no leader: it does not reach a majority."
+        text = f"{', '.join(facts.leader_by_endpoint)} runs, but has no leader: it cannot reach a quorum."
         return Finding(text, "systemctl start etcd  # on the other members; if they run, look at the network", True)
     return Finding(f"No endpoint lists the members ({facts.list_error}).", "systemctl start etcd", True)
 
@@ -313,7 +313,7 @@ def check_versions(facts: ClusterFacts) -> Iterator[Finding]:
     versions = [(each.name, ".".join(each.status.version.split(".")[:2])) for each in facts.members if each.status]
     if len({version for _, version in versions}) > 1:
         shown = ", ".join(f"{name}: {version}" for name, version in versions)
-        command = "etcd --behave-as=VERSION  # or that version of Go's etcd: finish the upgrade or the downgrade"
+        command = "etcd --behave-as=VERSION  # or that version of upstream etcd: finish the upgrade or the downgrade"
         yield Finding(f"The members have different versions ({shown}).", command)
 
 
@@ -328,7 +328,7 @@ def check_certificates(facts: ClusterFacts) -> Iterator[Finding]:
             has_expired = expiry <= facts.now
             verb = "expired" if has_expired else "expires"
             text = f"A certificate {verb} at {format_expiry(expiry)}: {', '.join(sorted(places[expiry]))}."
-            yield Finding(text, "mv NEW_FILE FILE  # issue a new one; Go's etcd needs a restart for a CA", has_expired)
+            yield Finding(text, "mv NEW_FILE FILE  # issue a new one; upstream needs a restart for a CA", has_expired)
 
 
 def check_authentication(facts: ClusterFacts) -> Iterator[Finding]:

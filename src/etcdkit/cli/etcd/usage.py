@@ -31,7 +31,7 @@ USAGE: Final = """Usage:
     Run a gRPC proxy in front of a cluster.
 """
 
-UNSAFE_WARNING: Final = "Unsafe flags break what consensus promises: use them to rescue data, not to run a cluster.\n"
+UNSAFE_WARNING: Final = "Unsafe flags break Raft's guarantees: use them to recover data, not to run a cluster.\n"
 
 
 def flags_text() -> str:

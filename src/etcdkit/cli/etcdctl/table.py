@@ -31,7 +31,7 @@ GLOBAL_FLAGS: Final = (
     CommandFlag("insecure-discovery", BOOL, "true", "accept servers without TLS from --discovery-srv"),
     CommandFlag("insecure-skip-tls-verify", BOOL, "false", "do not verify the server's certificate (for tests only)"),
     CommandFlag("insecure-transport", BOOL, "true", "connect without TLS when no certificate is given"),
-    CommandFlag("keepalive-time", DURATION, "2s", "silence after which a server is pinged, at least 10s (0: never)"),
+    CommandFlag("keepalive-time", DURATION, "2s", "idle time after which a server is pinged, at least 10s (0: never)"),
     CommandFlag("keepalive-timeout", DURATION, "6s", "how long to wait for the answer to a ping"),
     CommandFlag("key", STRING, "", "key of the client certificate (file)"),
     CommandFlag("max-recv-bytes", INT, "0", "largest response that is accepted (0: 2 GiB)"),
@@ -85,7 +85,7 @@ WATCH_FLAGS: Final = (
     CommandFlag("rev", INT, "0", "first revision to watch (0: from now on)"),
 )
 
-PUT_DETAILS: Final = """A value that begins with '-' must stand behind '--':
+PUT_DETAILS: Final = """A value that begins with '-' must follow '--':
 
 $ put <key> -- <value>
 $ put -- <key> <value>
@@ -95,11 +95,11 @@ Without a value on the command line it is read from standard input:
 $ cat file | put <key>"""
 
 LOCK_DETAILS: Final = """The lock is released when the command ends, and its exit code is passed on. The command gets
-ETCD_LOCK_KEY and ETCD_LOCK_REV, the key and the revision of the lock. Behind '--' it may have options:
+ETCD_LOCK_KEY and ETCD_LOCK_REV, the key and the revision of the lock. After '--' it may have options:
 
 $ lock <lockname> -- <exec-command> -x"""
 
-ELECT_DETAILS: Final = """Waits until it leads, prints its key and its proposal, and leads until interrupted."""
+ELECT_DETAILS: Final = """Waits until it is elected, prints its key and its proposal, and leads until interrupted."""
 
 DASHBOARD_DETAILS: Final = """Prints the address of a page on 127.0.0.1, and serves it until interrupted. The page uses
 the endpoints, the certificates and the user of this command, for any etcd from 3.4 on. The address
@@ -262,7 +262,7 @@ ROOT: Final = Command(
             "List and disarm alarms",
             children=(
                 Command("disarm", "", "Disarms all alarms", module="alarm", function="run_disarm"),
-                Command("list", "", "Lists the alarms that are raised", module="alarm", function="run_list"),
+                Command("list", "", "Lists the active alarms", module="alarm", function="run_list"),
             ),
         ),
         DEFRAG,

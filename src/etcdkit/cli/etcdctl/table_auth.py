@@ -60,12 +60,12 @@ USER: Final = Command(
             function="run_passwd",
         ),
         Command(
-            "grant-role", "<user name> <role name>", "Gives a role to a user", module="user", function="run_grant_role"
+            "grant-role", "<user name> <role name>", "Grants a role to a user", module="user", function="run_grant_role"
         ),
         Command(
             "revoke-role",
             "<user name> <role name>",
-            "Takes a role from a user",
+            "Revokes a role from a user",
             module="user",
             function="run_revoke_role",
         ),
@@ -97,7 +97,7 @@ ROLE: Final = Command(
         Command(
             "revoke-permission",
             "<role name> <key> [endkey]",
-            "Takes a permission from a role",
+            "Revokes a permission from a role",
             flags=RANGE_FLAGS,
             module="role",
             function="run_revoke_permission",

@@ -18,15 +18,15 @@ MAKE_MIRROR: Final = Command(
         CommandFlag("dest-insecure-transport", BOOL, "true", "connect to it without TLS when no certificate is given"),
         CommandFlag("dest-key", STRING, "", "key of that client certificate (file)"),
         CommandFlag("dest-password", STRING, "", "password of --dest-user, which then must not carry one"),
-        CommandFlag("dest-prefix", STRING, "", "what keys begin with in the destination, in place of --prefix"),
+        CommandFlag("dest-prefix", STRING, "", "key prefix in the destination, in place of --prefix"),
         CommandFlag(
             "dest-user", STRING, "", "user[:password] for the destination; asks for the password when it is missing"
         ),
         CommandFlag(
             "max-txn-ops", UINT, "128", "most changes in one transaction; a larger revision is split (0: never)"
         ),
-        CommandFlag("no-dest-prefix", BOOL, "false", "copy keys without what --prefix says"),
-        CommandFlag("prefix", STRING, "", "copy only the keys that begin with it"),
+        CommandFlag("no-dest-prefix", BOOL, "false", "remove --prefix from the copied keys"),
+        CommandFlag("prefix", STRING, "", "copy only the keys with this prefix"),
         CommandFlag("rev", INT, "0", "copy only the changes from this revision on (0: all keys, then changes)"),
     ),
     module="make_mirror",
@@ -38,7 +38,7 @@ def _check_flags(prefix: str) -> tuple[CommandFlag, ...]:
         CommandFlag("auto-compact", BOOL, "false", "compact the history afterwards"),
         CommandFlag("auto-defrag", BOOL, "false", "defragment all endpoints afterwards"),
         CommandFlag("load", STRING, "s", "how much is written: s(small), m(medium), l(large) or xl(xLarge)"),
-        CommandFlag("prefix", STRING, prefix, "what the written keys begin with; there must be no such key"),
+        CommandFlag("prefix", STRING, prefix, "prefix of the written keys; it must be unused"),
     )
 
 

@@ -18,7 +18,7 @@ DEFRAG_FLAGS: Final = (
     CommandFlag("disarm", BOOL, "false", "with --rolling: disarm NOSPACE alarms afterwards"),
 )
 
-DEFRAG_DETAILS: Final = """A member does not answer while it works on this. With --rolling the next one begins only when
+DEFRAG_DETAILS: Final = """An upstream member blocks while it defragments. With --rolling the next one begins only when
 all members are healthy again; the first failure ends the command."""
 
 DEFRAG: Final = Command(
@@ -30,22 +30,20 @@ DEFRAG: Final = Command(
     module="defrag",
 )
 
-# One of them turns the file of `snapshot save` into a folder.
+# One of them turns the file of `snapshot save` into a directory.
 BACKUP_FLAGS: Final = (
-    CommandFlag("every", DURATION, "0s", "save archives into a folder at this interval"),
-    CommandFlag("keep", INT, "0", "save into a folder, and retain only this many archives (0: all)"),
-    CommandFlag("incremental", BOOL, "false", "save incremental archives into a folder, for point-in-time recovery"),
+    CommandFlag("every", DURATION, "0s", "save archives into a directory at this interval"),
+    CommandFlag("keep", INT, "0", "save into a directory, and retain only this many archives (0: all)"),
+    CommandFlag("incremental", BOOL, "false", "save incremental archives, for point-in-time recovery"),
     CommandFlag("full-every", DURATION, "24h", "interval between full archives, with --incremental or from a timer"),
-    CommandFlag("after-save", STRING, "", "save into a folder, and run this program with the path of each new archive"),
-    CommandFlag(
-        "metrics-file", STRING, "", "where metrics for Prometheus' textfile collector go (default: in the folder)"
-    ),
+    CommandFlag("after-save", STRING, "", "save into a directory, and run this program with each new archive's path"),
+    CommandFlag("metrics-file", STRING, "", "file for Prometheus' textfile collector (default: in the directory)"),
     CommandFlag(
         "allow-offline-stop", BOOL, "false", "with --incremental and --every: only warn if no member answers at SIGTERM"
     ),
 )
 
-SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a folder. Each archive is read
+SAVE_DETAILS: Final = """With --every, --keep or --incremental the argument is a directory. Each archive is read
 back and checked before it gets its name, and old ones are removed only after that. If the cluster was restored or
 emptied, its old archives are not removed early, and the last of them never."""
 

@@ -40,7 +40,7 @@ GLOBAL_FLAGS: Final = (
 
 TTL: Final = CommandFlag("ttl", INT, "0", "seconds after which it expires; 0: never")
 SORT: Final = CommandFlag("sort", BOOL, "false", "sort the answer by key")
-QUORUM: Final = CommandFlag("quorum", BOOL, "false", "read what a majority agrees on", "q")
+QUORUM: Final = CommandFlag("quorum", BOOL, "false", "read through a quorum", "q")
 AFTER_INDEX: Final = CommandFlag("after-index", INT, "0", "begin after this index; 0: now")
 
 SET_DETAILS: Final = """A <value> that begins with '-' may look like a flag. Put '--' before the arguments then:
@@ -56,7 +56,7 @@ KEY_COMMANDS: Final = (
         "<key> <value>",
         "create a key that does not exist yet",
         flags=(
-            CommandFlag("in-order", BOOL, "false", "create a key below the directory <key>, behind all others there"),
+            CommandFlag("in-order", BOOL, "false", "create a key below the directory <key>, after all others there"),
             TTL,
         ),
         module="keys",
@@ -158,7 +158,7 @@ BACKUP: Final = Command(
         CommandFlag("data-dir", STRING, "", "data directory to copy"),
         CommandFlag("wal-dir", STRING, "", "its log, where that is elsewhere"),
         CommandFlag("backup-dir", STRING, "", "data directory to make"),
-        CommandFlag("backup-wal-dir", STRING, "", "where its log shall be, if elsewhere"),
+        CommandFlag("backup-wal-dir", STRING, "", "its WAL directory, if separate"),
         CommandFlag("with-v3", BOOL, "false", "also the data of API 3"),
     ),
     module="backup",
@@ -195,7 +195,7 @@ ROLES: Final = RepeatedFlag("roles", "a role; may be given several times")
 
 def _permission_flags(verb: str) -> tuple[CommandFlag, ...]:
     return (
-        CommandFlag("path", STRING, "", f"path of the keys; /dir/* stands for all below /dir/ ({verb})"),
+        CommandFlag("path", STRING, "", f"path of the keys; /dir/* matches all below /dir/ ({verb})"),
         CommandFlag("read", BOOL, "false", f"{verb} reading"),
         CommandFlag("write", BOOL, "false", f"{verb} writing"),
         CommandFlag("readwrite", BOOL, "false", f"{verb} both", "rw"),
@@ -237,7 +237,7 @@ ROLE: Final = Command(
         Command(
             "revoke",
             "<role>",
-            "take a permission from a role",
+            "revoke a permission from a role",
             flags=_permission_flags("forbid"),
             module="role",
             function="run_revoke",

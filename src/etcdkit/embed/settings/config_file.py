@@ -115,7 +115,7 @@ def _set(parsed: ParsedServerFlags, key: str, value: object) -> None:
             return
         if is_about_access(flag):
             raise ConfigError(f"{flag.name} is set twice, to different values", f"keep only the key {key}")
-        parsed.warn("a setting has two keys in the configuration file; this one counts", key=key, setting=flag.name)
+        parsed.warn("a setting has two keys in the configuration file; using this one", key=key, setting=flag.name)
     if flag.kind == "duration" and isinstance(value, int) and 0 < value < PLAUSIBLE_NANOSECONDS_MIN:
         parsed.warn("a duration without a unit is in nanoseconds; for seconds, write 5s", key=key, nanoseconds=value)
     parsed.values[flag.name] = setting

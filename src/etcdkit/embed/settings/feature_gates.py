@@ -25,7 +25,9 @@ class Gate:
 
 
 GATES: Final[Mapping[str, Gate]] = {
-    "InitialCorruptCheck": Gate(ALPHA, "initial_corrupt_check", "Compare our data with the peers' before serving."),
+    "InitialCorruptCheck": Gate(
+        ALPHA, "initial_corrupt_check", "Compare this member's data with its peers' before serving."
+    ),
     "CompactHashCheck": Gate(ALPHA, "compact_hash_check_enabled", "Compare the members' hashes after compactions."),
     "LeaseCheckpoint": Gate(ALPHA, "enable_lease_checkpoint", "Replicate the remaining time of leases."),
     "LeaseCheckpointPersist": Gate(ALPHA, "enable_lease_checkpoint_persist", "Keep that time on disk."),

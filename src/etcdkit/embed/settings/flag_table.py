@@ -214,7 +214,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("proxy-write-timeout", "uint", "5000", PROXY, WORKS, "Milliseconds to write (0: no limit).", "proxy_write_timeout_ms"),
     ServerFlag("proxy-read-timeout", "uint", "0", PROXY, WORKS, "Milliseconds to read (0: no limit).", "proxy_read_timeout_ms"),
     # --- Experimental
-    ServerFlag("experimental-initial-corrupt-check", "bool", "false", EXPERIMENTAL, WORKS, "Compare our data with the peers' before serving."),
+    ServerFlag("experimental-initial-corrupt-check", "bool", "false", EXPERIMENTAL, WORKS, "Compare this member's data with its peers' before serving."),
     ServerFlag("experimental-corrupt-check-time", "duration", "0s", EXPERIMENTAL, WORKS, "Time between two comparisons of the members' data (0s: never)."),
     ServerFlag("experimental-compact-hash-check-enabled", "bool", "false", EXPERIMENTAL, WORKS, "Compare the members' hashes after compactions."),
     ServerFlag("experimental-compact-hash-check-time", "duration", "1m", EXPERIMENTAL, WORKS, "Time between two such comparisons."),

@@ -96,13 +96,13 @@ class SpaceGuard:
             self._has_warned = True
             log_warn(
                 self._log,
-                f"the database comes near its quota, and {self._advice()}, "
+                f"the database is near its quota, and {self._advice()}, "
                 "or start the members with a larger --quota-backend-bytes",
                 current_db_size_bytes=self._backend.size_bytes(),
                 quota_backend_bytes=self._quota.limit_bytes,
             )
         if can_compact:
-            log_info(self._log, "compacting, because the database comes near its quota", revision=revision)
+            log_info(self._log, "compacting, because the database is near its quota", revision=revision)
             await self._service.call(kinds.COMPACTION, rpc_pb2.CompactionRequest(revision=revision))
             self._has_compacted = True
 
@@ -113,5 +113,5 @@ class SpaceGuard:
         # How much of it is history is not known before it is removed.
         return (
             f"the keys and the last {KEPT_REVISIONS} revisions, which are kept, fill it: "
-            f"run `etcdctl compaction {revision}`. If that makes no room, delete keys"
+            f"run `etcdctl compaction {revision}`. If that frees no space, delete keys"
         )

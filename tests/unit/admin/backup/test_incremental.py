@@ -43,5 +43,5 @@ def test_it_continues_no_full_archive_of_another_history(full_revision, tmp_path
         return Archive(1, None, full_revision, archives.write_archive(tmp_path / "full", history))
 
     assert sorted(read_state([full(b""), increment]).keys) == [b"a", b"b", b"c"]
-    with pytest.raises(ArchiveDamaged, match="another history"):
+    with pytest.raises(ArchiveDamaged, match="another timeline"):
         read_state([full(b"other"), increment])

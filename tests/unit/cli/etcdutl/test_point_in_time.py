@@ -54,11 +54,11 @@ def test_full_archives_alone_have_times_too(tmp_path: Path, capfd: pytest.Captur
 @pytest.mark.parametrize(
     ("words", "text"),
     [
-        (["--at=1970-01-01T00:02:01Z"], "history 1 covers 1970-01-01T00:02:00.000Z to 1970-01-01T00:02:00.000Z"),
+        (["--at=1970-01-01T00:02:01Z"], "timeline 1 covers 1970-01-01T00:02:00.000Z to 1970-01-01T00:02:00.000Z"),
         (["--at=1970-01-01T00:01:59Z"], "do not cover"),
-        (["--history=2"], "there is no history 2"),
+        (["--history=2"], "there is no timeline 2"),
         (["--revision=-1"], "negative"),
-        ([], "is a folder of archives"),
+        ([], "is a backup directory"),
     ],
 )
 def test_what_the_folder_lacks_is_refused(words: list[str], text: str, tmp_path: Path) -> None:
@@ -143,6 +143,6 @@ def test_a_folder_is_verified_archive_by_archive(tmp_path: Path, capfd: pytest.C
 
 def test_an_incremental_archive_is_not_restored_alone(tmp_path: Path) -> None:
     archive = write_archive(tmp_path / "archive", [put(2, b"a", b"1")], {b"times": []})
-    with pytest.raises(Exit, match="only what changed"):
+    with pytest.raises(Exit, match="is incremental"):
         restore(archive)
     assert not (tmp_path / "data").exists()

@@ -59,7 +59,7 @@ def _save_into_folder(session: Session) -> None:
     from etcdkit.admin.backup.saver import BackupSettings
 
     if len(session.words) != 1:
-        raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a folder")
+        raise Exit(BAD_ARGS, "snapshot save expects one argument, with --every, --keep or --incremental a directory")
     settings = session.read_settings(BackupSettings)
     if session.flags.is_given("after-save") and not settings.after_save:
         raise Exit(BAD_ARGS, "empty string is passed to --after-save option")
