@@ -520,7 +520,7 @@ class Server:
         # The export writes a copy of the store to our disk. The follower writes two, and may use the same disk.
         self.raft_loop.expect_disk_stalls(self.snapshots.is_copying())
         self.raft_loop.tick()
-        self.cluster.failover.tick()
+        self.cluster.leader_placement.tick()
 
     def _propose_v2_sync(self) -> None:
         if not self.replay.is_running and self.settings.behavior.has_v2_api:

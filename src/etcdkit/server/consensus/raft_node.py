@@ -72,6 +72,11 @@ class RaftNode:
         return self._storage.last_index()
 
     @property
+    def appended_index(self) -> int:
+        """The last entry of the log. Unlike `last_index`, it may not be on disk yet."""
+        return self._raft.log.last_index
+
+    @property
     def id(self) -> int:
         return self._raft.id
 

@@ -102,7 +102,13 @@ class ClusterAdministration:
         )
         peers.report_to(self.failover, self.reconfiguration)
         self.leader_placement = LeaderPlacement(
-            environment, settings, membership, raft=raft, writes=raft_loop.writes, transfer=self.leader_transfer
+            environment,
+            settings,
+            membership,
+            raft=raft,
+            raft_loop=raft_loop,
+            transfer=self.leader_transfer,
+            tasks=tasks,
         )
         self._watch_versions(environment, settings, raft, peers)
 

@@ -2,7 +2,6 @@
 
     it has exited, or was removed   followers forget it, and start a pre-vote one after the other, by their ids
     it is about to be removed       it transfers its leadership first
-    its disk is frozen              it transfers its leadership: it still sends heartbeats, but cannot renew leases
 
 transport.peer.down_check decides whether a member has exited.
 
@@ -56,18 +55,6 @@ class Failover:
         self._transfer = transfer
         self._tasks = tasks
         self._log = log
-        self._written_index = 0
-        self._frozen_ticks = 0
-
-    def tick(self) -> None:
-        """Hand over if the others commit entries, and this leader has written none for an election timeout."""
-        raft = self._raft
-        is_frozen = raft.is_leader and self._written_index == raft.last_index < raft.committed_index
-        self._frozen_ticks = self._frozen_ticks + 1 if is_frozen else 0
-        self._written_index = raft.last_index
-        if self._frozen_ticks == raft.election_ticks and self._settings.fast_failover:
-            log_info(self._log, "handing over the leadership", reason="frozen disk")
-            self._tasks.start(self._transfer.hand_over())
 
     def on_member_gone(self, member_id: int) -> None:
         """A member has exited, or was removed."""

@@ -1,4 +1,4 @@
-"""Leader placement: a leader hands over if it has --avoid-leadership, or if its disk is slow.
+"""Leader placement: a leader hands over if it has --avoid-leadership, or if its disk is slow or frozen.
 
     rank 0   fit to lead; also each member that has no rank to tell, such as Go's etcd
          1   avoids leadership
@@ -13,6 +13,11 @@ one. So the lead cannot go round in circles while the ranks stay. Against ranks 
   * A member that gave up the lead for its disk tells of a slow disk for a time that doubles with each such transfer:
     its disk may be slow only under a leader's load.
   * The pause between transfers doubles, too: while one is under way, the leader drops proposals.
+
+A disk is frozen if the others commit entries, and the leader has written none for an election timeout. That leader
+still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
+
+Whatever the reason, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
 
 from __future__ import annotations
@@ -21,19 +26,22 @@ import asyncio
 from math import inf
 from typing import Final, Protocol
 
-from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
-from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.log import log_info
+from etcdkit.base.tasks import TaskOwner
 from etcdkit.raft.progress import REPLICATE
+from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.environment import Environment
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
+from etcdkit.server.membership.quorum_probe import QuorumProbe
 from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import ClusterMembership, Member
 
 RANK_PATH: Final = "/leadership"
 AVOIDS: Final = 1
 SLOW: Final = 2
+FROZEN: Final = 4  # never told to others
 
 LOOK_SECONDS: Final = 1.0
 ASK_SECONDS_MAX: Final = 2.0
@@ -43,7 +51,10 @@ HOLD_SECONDS_FIRST: Final = 60.0
 HOLD_SECONDS_MAX: Final = 3600.0
 PAUSE_SECONDS_FIRST: Final = 2.0
 PAUSE_SECONDS_MAX: Final = 64.0
-# After so long without a transfer, the pause is short again.
+# A probe costs only a write, so it is repeated sooner than a transfer.
+PROBE_PAUSE_SECONDS_FIRST: Final = 0.5
+PROBE_PAUSE_SECONDS_MAX: Final = 8.0
+# After so long without an attempt, the pause is short again.
 QUIET_SECONDS: Final = 300.0
 
 
@@ -64,17 +75,35 @@ class DiskPace:
         self._count, self._seconds = 0, 0.0
         self._stuck_since: float | None = None  # the first look that found the write which is still in progress
         self.slow_looks = 0
+        self.write_seconds = 0.0  # at the last look that counted
 
     def look(self, now: float) -> None:
         writes = self._writes
         count, seconds = writes.written_count - self._count, writes.written_seconds - self._seconds
         self._count, self._seconds = writes.written_count, writes.written_seconds
         if count:
-            self.slow_looks = self.slow_looks + 1 if seconds / count > self._limit_seconds else 0
+            self.write_seconds = seconds / count
+            self.slow_looks = self.slow_looks + 1 if self.write_seconds > self._limit_seconds else 0
         if count or not writes.is_writing or self._stuck_since is None:
             self._stuck_since = now if writes.is_writing else None
         elif now - self._stuck_since > self._limit_seconds:
+            self.write_seconds = now - self._stuck_since
             self.slow_looks += 1
+
+
+class Backoff:
+    """A pause that doubles with each attempt."""
+
+    def __init__(self, *, first_seconds: float, max_seconds: float) -> None:
+        self._first_seconds = first_seconds
+        self._max_seconds = max_seconds
+        self._seconds = 0.0
+        self.until = -inf
+
+    def begin(self, now: float) -> None:
+        is_quiet = now - self.until > QUIET_SECONDS
+        self._seconds = self._first_seconds if is_quiet else min(2 * self._seconds, self._max_seconds)
+        self.until = now + self._seconds
 
 
 class LeaderPlacement:
@@ -87,8 +116,9 @@ class LeaderPlacement:
         membership: ClusterMembership,
         *,
         raft: RaftNode,
-        writes: WalWrites,
+        raft_loop: RaftLoop,
         transfer: LeaderTransfer,
+        tasks: TaskOwner,
     ) -> None:
         self._clock, self._fetch = environment.loop.time, environment.fetch
         self._log = environment.log
@@ -96,10 +126,18 @@ class LeaderPlacement:
         self._membership = membership
         self._raft = raft
         self._transfer = transfer
-        self._disk = DiskPace(writes, settings.slow_disk_handover_seconds or inf)
-        self._held_until = self._transferred_at = -inf
+        self._tasks = tasks
+        self._probe = QuorumProbe(
+            raft, raft_loop, clock=self._clock, election_timeout_seconds=settings.election_timeout_seconds
+        )
+        self._disk = DiskPace(raft_loop.writes, settings.slow_disk_handover_seconds or inf)
+        self._written_index = 0
+        self._frozen_ticks = 0
+        self._held_until = -inf
         self._hold_seconds = HOLD_SECONDS_FIRST
-        self._pause_seconds = 0.0
+        self._transfer_pause = Backoff(first_seconds=PAUSE_SECONDS_FIRST, max_seconds=PAUSE_SECONDS_MAX)
+        self._probe_pause = Backoff(first_seconds=PROBE_PAUSE_SECONDS_FIRST, max_seconds=PROBE_PAUSE_SECONDS_MAX)
+        self._is_trying = False
         self._stays_in_term = 0  # the last term for which the log says that no voter is better
 
     @property
@@ -119,50 +157,70 @@ class LeaderPlacement:
             await asyncio.sleep(LOOK_SECONDS)
             self._disk.look(self._clock())
             rank = self._rank(is_slow=self._disk.slow_looks >= SLOW_LOOKS)
-            if rank and self._raft.is_leader and self._clock() >= self._transferred_at + self._pause_seconds:
-                await self._try_hand_over(rank)
+            if rank >= SLOW:
+                self._consider(rank, "slow disk", self._disk.write_seconds)
+            elif rank:
+                self._consider(rank, "--avoid-leadership", None)
 
-    async def _try_hand_over(self, rank: int) -> None:
-        term, reason = self._raft.term, "slow disk" if rank >= SLOW else "--avoid-leadership"
-        successor = await self._find_successor(rank)
-        if not self._raft.is_leader or self._raft.term != term:
-            return
-        if successor is None:
-            if self._stays_in_term != term:
+    def tick(self) -> None:
+        """Look for a frozen disk."""
+        raft = self._raft
+        is_behind = raft.is_leader and self._written_index == raft.last_index < raft.committed_index
+        self._frozen_ticks = self._frozen_ticks + 1 if is_behind else 0
+        self._written_index = raft.last_index
+        if self._frozen_ticks >= raft.election_ticks and self._settings.fast_failover:
+            self._consider(FROZEN, "frozen disk", self._frozen_ticks * self._settings.tick_seconds)
+
+    def _consider(self, rank: int, reason: str, write_seconds: float | None) -> None:
+        """`write_seconds` is the latency of this member's disk, if that is the reason."""
+        is_paused = self._clock() < max(self._transfer_pause.until, self._probe_pause.until)
+        if self._raft.is_leader and not (self._is_trying or is_paused):
+            self._is_trying = True
+            self._tasks.start(self._try_hand_over(rank, reason, write_seconds))
+
+    async def _try_hand_over(self, rank: int, reason: str, write_seconds: float | None) -> None:
+        term = self._raft.term
+        try:
+            successors = await self._find_successors(rank, write_seconds)
+            if not self._raft.is_leader or self._raft.term != term:
+                return
+            if successors:
+                await self._hand_over(successors, rank, reason)
+            elif self._stays_in_term != term:
                 self._stays_in_term = term
                 log_info(self._log, "keeping the leadership; no up-to-date voter is fitter to lead", reason=reason)
-            return
-        log_info(self._log, "handing over the leadership", reason=reason, transferee_member_id=format_id(successor))
-        self._note_transfer(is_slow=rank >= SLOW)
-        try:
-            await self._transfer.move_leader(successor)
-        except EtcdError as error:
-            log_warn(self._log, "leadership transfer failed", error=error.text)
+        finally:
+            self._is_trying = False
 
-    def _note_transfer(self, *, is_slow: bool) -> None:
-        now = self._clock()
-        is_quiet = now - self._transferred_at > QUIET_SECONDS
-        self._pause_seconds = PAUSE_SECONDS_FIRST if is_quiet else min(2 * self._pause_seconds, PAUSE_SECONDS_MAX)
-        self._transferred_at = now
-        if is_slow:
-            self._held_until = now + self._hold_seconds
+    async def _hand_over(self, successors: list[int], rank: int, reason: str) -> None:
+        log_info(self._log, "handing over the leadership", reason=reason, transferee_member_id=format_id(successors[0]))
+        if rank >= SLOW:
+            self._held_until = self._clock() + self._hold_seconds
             self._hold_seconds = min(2 * self._hold_seconds, HOLD_SECONDS_MAX)
+        await self._transfer.hand_over(successors)
+        self._transfer_pause.begin(self._clock())
 
-    async def _find_successor(self, rank: int) -> int | None:
-        """Return the up-to-date voter with the lowest rank below `rank`, and among those the longest log."""
+    async def _find_successors(self, rank: int, write_seconds: float | None) -> list[int]:
+        candidates = self._transfer.rank_voters() if rank == FROZEN else await self._find_best_ranked(rank)
+        if not candidates:
+            return []
+        successors = await self._probe.find_electable(candidates, own_write_seconds=write_seconds)
+        if not successors:
+            self._probe_pause.begin(self._clock())
+        return successors
+
+    async def _find_best_ranked(self, rank: int) -> list[int]:
+        """Return the up-to-date voters with the lowest rank below `rank`."""
         committed = self._raft.committed_index
         members = self._membership.get_members()
         voters = [each for each in members if each.id != self._raft.id and not each.is_learner and each.client_urls]
         await asyncio.sleep(self._settings.tick_seconds)  # under load, a healthy voter is always a little behind
         voters = [voter for voter in voters if self._has_log(voter.id, committed)]
         ranks = await asyncio.gather(*map(self._ask_rank, voters))
-        progress = self._raft.status().progress
-        better = [
-            (theirs, -progress[voter.id].match, voter.id)
-            for voter, theirs in zip(voters, ranks, strict=True)
-            if theirs is not None and theirs < rank and voter.id in progress
-        ]
-        return min(better)[2] if better else None
+        better = [theirs for theirs in ranks if theirs is not None and theirs < rank]
+        if not better:
+            return []
+        return [voter.id for voter, theirs in zip(voters, ranks, strict=True) if theirs == min(better)]
 
     def _has_log(self, member_id: int, index: int) -> bool:
         progress = self._raft.status().progress.get(member_id)

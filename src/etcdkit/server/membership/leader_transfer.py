@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Sequence
 
 from etcdkit.base.errors import BadLeaderTransferee, EtcdError, NotLeader, Unhealthy
 from etcdkit.base.ids import format_id
@@ -69,14 +70,14 @@ class LeaderTransfer:
             await self._wait_tick(give_up)
         self._log_finished(started)
 
-    async def hand_over(self) -> None:
-        """Let any other voter lead, if this member leads. Failures are logged, not raised."""
+    async def hand_over(self, candidates: Sequence[int] = ()) -> None:
+        """Let one of `candidates` lead (default: any other voter), if this member leads. Failures are only logged."""
         if not self._raft.is_leader or len(voters_of(self._membership.get_members())) < 2:
             return
         if self._membership.is_removed(self._member_id):
             return  # the others ignore its messages, and elect a leader themselves
         try:
-            await self._try_each_voter()
+            await self._try_each(candidates or self.rank_voters())
         except EtcdError as error:
             log_warn(
                 self._log,
@@ -98,10 +99,10 @@ class LeaderTransfer:
         else:
             await self.hand_over()
 
-    async def _try_each_voter(self) -> None:
+    async def _try_each(self, candidates: Sequence[int]) -> None:
         """A voter may hang, or stop at the same time as this member. Raise EtcdError if none takes over."""
         started = self._loop.time()
-        for transferee in self._rank_voters():
+        for transferee in candidates:
             self._begin(transferee)
             while self._is_in_progress(transferee):
                 await self._wait_tick(started + self._timeout_seconds)
@@ -113,7 +114,7 @@ class LeaderTransfer:
             return
         raise Unhealthy
 
-    def _rank_voters(self) -> list[int]:
+    def rank_voters(self) -> list[int]:
         """Return the connected voters, by the length of their logs and then by the age of their connections."""
         progress = self._raft.status().progress
         ranked = []

@@ -79,14 +79,34 @@ def test_a_voter_that_answers_but_lags_behind_is_not_tried():
 @pytest.mark.parametrize("is_disk_busy", [False, True])
 def test_a_leader_hands_over_after_seconds_of_a_slow_disk(is_disk_busy):
     cluster = led_by_first(slow_disk_handover_seconds=LIMIT_SECONDS, is_disk_busy=is_disk_busy)
-    slow_down(cluster, 1, 2)
+    slow_down(cluster, 1)
     assert leaders_during(cluster, 3) == [1]
     slow_down(cluster)
     assert leaders_during(cluster, 3) == [1]
 
+    slow_down(cluster, 1)
+
+    assert len(leaders_during(cluster, 10)) == 2
+
+
+def test_the_lead_stays_if_only_a_minority_is_faster():
+    cluster = led_by_first(slow_disk_handover_seconds=LIMIT_SECONDS)
     slow_down(cluster, 1, 2)
 
-    assert leaders_during(cluster, 10) == [1, 3]
+    assert leaders_during(cluster, 15) == [1]
+
+
+def test_the_flag_waits_for_disks_that_are_fast_enough_for_an_election():
+    cluster = led_by_first(avoiding_leadership=(1,), is_disk_busy=True)
+    term = cluster.leader().server.raft.term
+    for process in cluster.processes.values():
+        process.sync_factor = 300.0
+    cluster.schedule.run_until(cluster.schedule.now + 30)
+    assert [process.server.raft.term for process in cluster.running()] == [term] * 3
+
+    slow_down(cluster)
+
+    assert len(leaders_during(cluster, 12)) == 2
 
 
 def test_a_leader_whose_disk_hangs_hands_over():
