@@ -9,7 +9,7 @@ sees data of a refused connection.
 Rules
   * The SSL context is fetched when the first bytes arrive, so a handshake uses the certificate files of that moment.
   * When the handshake is refused, OpenSSL's alert is sent before the connection is closed.
-  * The handshake, checks included, must end within 10 s of the accept.
+  * The handshake, checks included, must end within 10 s of the accept, or of the end of its wait for the limiter.
   * Each read of the socket is decrypted and delivered at once. While the application's reader is paused it gets
     nothing, and the socket is not read: at most one read waits, limited by the loop's buffer (256 KiB).
   * If the stream ends without the other side's close_notify, the application gets a ConnectionResetError.
@@ -80,7 +80,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._raw = transport
-        self._timer = self._loop.call_later(HANDSHAKE_SECONDS, self._give_up, TimeoutError("i/o timeout"))
+        self._start_timer()
 
     def data_received(self, data: bytes) -> None:
         if self._app is not None:
@@ -124,12 +124,17 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         """The handshake limiter has room for this handshake now."""
         if self._raw is None or self._is_over:
             return
+        self._start_timer()
         self._raw.resume_reading()
         self._shake()
 
-    def evict(self) -> None:
-        """The handshake limiter needs the place for another connection."""
-        self._give_up(TimeoutError("handshake was too slow while others waited"))
+    def _start_timer(self) -> None:
+        self._timer = self._loop.call_later(HANDSHAKE_SECONDS, self._give_up, TimeoutError("i/o timeout"))
+
+    def _stop_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
 
     def _give_up(self, error: Exception) -> None:
         raw = self._raw
@@ -173,9 +178,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
             raw.close()
 
     def _end_handshake(self, error: BaseException | None) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
+        self._stop_timer()
         if not self._is_over:
             self._is_over = True
             self._ended(error)

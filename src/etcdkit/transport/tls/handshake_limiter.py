@@ -1,24 +1,25 @@
-"""The handshake limiter: limits how many TLS handshakes run at once, so that hostile clients cannot block the others.
+"""The handshake limiter: lets TLS handshakes wait in order, so that a storm of them does not stall the event loop.
 
     accepted --- first bytes --> enter ---- room ----> handshake --------> leave
                                    \\--- no room --> waits in order ----/
 
 Rules
   * A connection that has sent nothing takes no place: it only has its deadline.
-  * While others wait, a handshake that has held a place for more than a second is dropped. With a plain limit, silent
-    clients could starve all others (in a test a good client waited 9.5 s; with this rule half a second).
-  * The deadline of a connection also runs while it waits.
+  * While others wait, a slow handshake loses its place, so silent clients cannot starve the others. It goes on without
+    a place until its deadline: on a busy machine, honest clients are slow too, and would only begin again.
+  * The deadline does not run while a connection waits. The queue moves by about 200 places a second or more.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import deque
+from collections import OrderedDict
 from typing import Final, Protocol
 
-# A half-done handshake takes about 50 KiB: this allows 13 MiB, enough for four hundred honest clients per second.
-HANDSHAKES_MAX: Final = 256
-EVICTION_SECONDS: Final = 1.0
+# Each takes a millisecond or two, and all may fall into one turn of the loop.
+HANDSHAKES_MAX: Final = 64
+# With the deadline of 10 s, at most about 2,600 handshakes are half done. Each takes about 50 KiB.
+EVICTION_SECONDS: Final = 0.25
 # How often running handshakes are checked per EVICTION_SECONDS. The queue needs no limit of its own: a waiting
 # connection has a file descriptor, which the mux limits.
 SWEEPS_PER_EVICTION: Final = 4
@@ -30,9 +31,6 @@ class Handshake(Protocol):
     def go_on(self) -> None:
         """There is room now: continue."""
 
-    def evict(self) -> None:
-        """Others are waiting, and this handshake took too long: close it."""
-
 
 class HandshakeLimiter:
     """The limiter of one process, or of one listener."""
@@ -41,7 +39,7 @@ class HandshakeLimiter:
         self._loop = loop
         self._limit = limit
         self._since: dict[Handshake, float] = {}  # Start times. Invariant: in ascending order, at most _limit.
-        self._waiting: deque[Handshake] = deque()
+        self._waiting: OrderedDict[Handshake, None] = OrderedDict()
         self._sweep_timer: asyncio.TimerHandle | None = None
         self.evicted_count = 0
 
@@ -50,7 +48,7 @@ class HandshakeLimiter:
         if len(self._since) < self._limit:
             self._since[handshake] = self._loop.time()
             return True
-        self._waiting.append(handshake)
+        self._waiting[handshake] = None
         self._sweep_later()
         return False
 
@@ -58,12 +56,12 @@ class HandshakeLimiter:
         """Return the place, or stop waiting for one."""
         if self._since.pop(handshake, None) is not None:
             self._admit()
-        elif handshake in self._waiting:
-            self._waiting.remove(handshake)
+        else:
+            self._waiting.pop(handshake, None)
 
     def _admit(self) -> None:
         while self._waiting and len(self._since) < self._limit:
-            handshake = self._waiting.popleft()
+            handshake, _ = self._waiting.popitem(last=False)
             self._since[handshake] = self._loop.time()
             self._loop.call_soon(handshake.go_on)
 
@@ -77,6 +75,6 @@ class HandshakeLimiter:
         late = [handshake for handshake, since in self._since.items() if since <= long_ago]
         for handshake in late[: len(self._waiting)]:
             self.evicted_count += 1
-            handshake.evict()
+            self.leave(handshake)
         if self._waiting:
             self._sweep_later()

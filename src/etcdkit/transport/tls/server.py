@@ -93,6 +93,7 @@ class _Accepted(TlsConnection):
         if self._server.limiter.enter(self):
             self._shake()
         else:
+            self._stop_timer()
             self._raw.pause_reading()
 
     def _check(self) -> partial[None] | None:

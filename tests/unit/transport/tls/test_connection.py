@@ -15,6 +15,7 @@ from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsServer
 from etcdkit.transport.tls import connection as connection_module
 from tests.patience import PATIENCE_SECONDS
+from tests.unit.event_loop import until
 from tests.unit.transport.tls.secure import LOG, Echo, Silent, secure, settings_of
 
 LARGE = bytes(range(256)) * 16_384  # 4 MiB
@@ -145,6 +146,22 @@ def test_half_done_handshakes_do_not_keep_others_out(tmp_path: Path) -> None:
                 attacker.close()
             assert made.limiter.evicted_count > 0
 
+    uvloop.run(scenario())
+
+
+def test_the_deadline_does_not_run_while_a_handshake_waits(tmp_path, monkeypatch):
+    async def scenario():
+        async with secure(settings_of(tmp_path), places=0) as made:
+            with socket.create_connection(("127.0.0.1", made.port)) as client:
+                client.sendall(b"\x16\x03\x01\x02\x00\x01")
+                await until(lambda: bool(made.limiter._waiting))
+                await asyncio.sleep(1.2)
+                [waiting] = made.server.unfinished
+
+                waiting.go_on()
+                await until(lambda: not made.server.unfinished)
+
+    monkeypatch.setattr(connection_module, "HANDSHAKE_SECONDS", 1.0)
     uvloop.run(scenario())
 
 

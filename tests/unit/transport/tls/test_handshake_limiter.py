@@ -14,7 +14,6 @@ class Visitor:
     def __init__(self, limiter: HandshakeLimiter) -> None:
         self.limiter = limiter
         self.is_in = asyncio.Event()
-        self.was_evicted = False
 
     def come(self) -> Visitor:
         if self.limiter.enter(self):
@@ -23,10 +22,6 @@ class Visitor:
 
     def go_on(self) -> None:
         self.is_in.set()
-
-    def evict(self) -> None:
-        self.was_evicted = True
-        self.limiter.leave(self)
 
 
 def test_a_place_that_is_left_goes_to_who_waited_longest() -> None:
@@ -53,7 +48,7 @@ def test_who_holds_a_place_too_long_loses_it_while_others_wait() -> None:
         await asyncio.wait_for(good.is_in.wait(), PATIENCE_SECONDS)
 
         # Only as many as there are others waiting, and the oldest first.
-        assert [holder.was_evicted for holder in holders] == [True, False]
+        assert list(limiter._since) == [holders[1], good]
         assert limiter.evicted_count == 1
 
     uvloop.run(scenario())
