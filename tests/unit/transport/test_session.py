@@ -85,6 +85,55 @@ def test_many_large_uploads_take_turns_and_all_end() -> None:
     pair.server.check_invariants()
 
 
+def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
+    server = Recorder()
+    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), stream=server.opened)
+    stream = pair.start(None, b"/s/Stream")
+    stream.write(bytes(10_000))  # more than a narrow window, too little for a window update
+    pair.exchange()
+    # Uploads that stay incomplete keep the windows narrow.
+    fields = wire.request_fields(b"/s/Unary")
+    for stream_id in range(3, 403, 2):
+        pair.server.data_received(wire.headers(stream_id, fields) + wire.data(stream_id, b"\0\0\x20\0\0", end=False))
+    frames = wire.frames_of(b"".join(pair.to_client.written))
+    [settings_frame] = [frame for frame in frames if frame[0] == wire.SETTINGS]
+    assert int.from_bytes(settings_frame[3][2:]) == 512
+    pair.to_client.written = [wire.frame(*settings_frame)]
+    pair.exchange()
+
+    for _ in range(200):
+        stream.write(b"keep-alive")
+    pair.exchange()
+
+    assert server.messages[1:] == [b"keep-alive"] * 200
+
+
+def test_more_uploads_than_the_server_may_hold_all_end():
+    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)))
+    sizes = [70_000, 70_000, 70_000, 5_000, 20_000] * 500
+    calls = [pair.start(bytes(size)) for size in sizes]
+
+    pair.exchange()
+
+    assert [call.message for call in calls] == [b"%d" % size for size in sizes]
+    pair.server.check_invariants()
+
+
+@pytest.mark.parametrize(("size", "stays_open"), [(100, True), (1 << 20, False)])
+def test_only_responses_behind_a_huge_one_count_as_unread(size, stays_open):
+    waiting = []
+    pair = Pair(unary=waiting.append)
+    for _ in range(40):
+        pair.start(b"")
+    pair.exchange()
+
+    waiting.pop().respond([bytes(1 << 20)] * 60)
+    for call in waiting:
+        call.respond(bytes(size))
+
+    assert pair.server.alive == stays_open
+
+
 def test_error_raised_by_the_handler_becomes_the_status() -> None:
     def refuse(call: Call) -> None:
         raise EmptyKey
@@ -148,10 +197,12 @@ def test_answered_streams_may_be_reset_without_limit(has_ended: bool, http2: str
 
 def test_responses_to_other_calls_do_not_pay_for_rapid_resets() -> None:
     pair = Pair(unary=lambda call: call.respond(b"") if call.message else None)
-    for _ in range(20_000):
-        pair.unary(b"answer this")
-        pair.unary(b"").reset()
-        pair.exchange()
+    fields = wire.request_fields(b"/s/Unary")
+    pair.server.data_received(wire.frame(wire.WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4)))
+    for first in range(1, 4_000_000, 4):
+        answered = wire.headers(first, fields) + wire.data(first, wire.message(b"answer this"))
+        cancelled = wire.headers(first + 2, fields) + wire.frame(wire.RST_STREAM, 0, first + 2, bytes(4))
+        pair.server.data_received(answered + cancelled)
         if not pair.server.alive:
             break
 
@@ -162,7 +213,7 @@ def test_resets_of_a_closed_stream_are_limited() -> None:
     pair = Pair(unary=lambda call: call.respond(b""))
     call = pair.unary(b"x")
 
-    pair.server.data_received(wire.frame(wire.RST_STREAM, 0, call.id, bytes(4)) * 5000)
+    pair.server.data_received(wire.frame(wire.RST_STREAM, 0, call.id, bytes(4)) * 200_000)
 
     assert pair.server.last_error == "too many resets"
 

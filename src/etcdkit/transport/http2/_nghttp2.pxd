@@ -183,7 +183,7 @@ cdef class Session:
     # Receive budget. Invariant: each is the sum of the like-named field over this session's streams.
     cdef readonly size_t held_bytes, pending_bytes, reserved_bytes, queued_bytes
     cdef size_t withheld                   # received, but not yet returned to the connection window
-    cdef object reserve_queue              # deque of streams that wait for Endpoint.reserve_bytes_max
+    cdef object reserve_queue              # OrderedDict of the streams that wait for Endpoint.reserve_bytes_max
     # Sending.
     cdef bint dirty, writable
     cdef size_t sent_bytes                 # since the last wait for a turn
@@ -204,7 +204,10 @@ cdef class Session:
     cdef double last_ping_at
     cdef int ping_strikes
     cdef bint ping_forgiven
-    cdef long window_updates
+    cdef int64_t window_updates            # those received, less those that calls and DATA frames allow
+    cdef int32_t stream_window_bytes       # as last announced
+    cdef bint settings_acknowledged
+    cdef size_t excess_bytes               # answers added since too much data is unread
     cdef bytes last_path                   # a one-entry intern table
     cdef list last_fields                  # `header_list` of the last call; the next one mostly has the same fields
     cdef Method last_method
@@ -222,6 +225,8 @@ cdef class Session:
     cdef void terminate(self, uint32_t error, bytes debug)
     cdef void ping_received(self)
     cdef void reset_received(self, Stream call)
+    cdef void adjust_stream_windows(self)
+    cdef void on_settings_acknowledged(self)
     cdef void mark_dirty(self)
     cdef void wake_dispatch(self)
     cdef dispatch(self)
@@ -240,7 +245,7 @@ cdef class Session:
     cdef bint may_go_on_later(self)
     cdef parse(self, bytes data)
     cdef drop_uploads(self)
-    cdef take_no_more_than_is_read(self)
+    cdef limit_unread(self, size_t queued_before)
     cpdef flush(self)
     cpdef close(self)
     cpdef abort(self, str reason)

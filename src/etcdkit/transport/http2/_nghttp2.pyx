@@ -16,7 +16,8 @@ Receive budget, per connection. The connection window is returned at once, so th
 limited by the stream windows and these counters:
   held      incomplete messages, and complete ones that a paused reader has not taken. A stream window is 32 KiB. A message
             larger than half of it asks for a reserve (16 MiB in all, first come first served), and gets a window for the
-            whole message when its turn comes, so some upload always progresses. A stream that exceeds the limit is refused.
+            whole message when its turn comes, so some upload always progresses. While many wait, stream windows are
+            narrow, so the rest of their data waits at the client. A stream that still exceeds the limit is refused.
   pending   unary requests whose handler has not answered yet. Above the limit the connection window is withheld: no
             deadlock, since those answers do not depend on what the client sends next.
   queued    answers waiting for the client's window or socket. Above the limit new requests wait before their handlers run.
@@ -25,7 +26,7 @@ Time is limited, too: the data of one read is parsed, and its calls dispatched, 
 the loop's next turn, and nothing more is read from that connection until then.
 
 Misbehaviour of a peer costs tokens of one bucket ("glitches"); an empty bucket ends the connection with
-GOAWAY(ENHANCE_YOUR_CALM). Resets of calls that got no response have a bucket of their own (1000 + 33/s).
+GOAWAY(ENHANCE_YOUR_CALM). Resets of calls that got no response have a bucket of their own.
 
 It holds no etcd logic: texts and codes of refused calls are decided by `hooks` (see `grpc/server.py`).
 """
@@ -158,9 +159,13 @@ cdef enum:
     C_BAD_ENCODING = 7
     C_EXPIRED = 8
 
-# nghttp2's defaults: resets by the client, as a burst and per second.
-cdef uint64_t RESET_BURST = 1000
-cdef uint64_t RESET_RATE = 33
+# Resets of unanswered calls, as a burst and per second. During an outage a client may cancel all 16,384 open calls and their
+# successors, and again at each timeout. A flood is a hundred times faster; the work that it starts has its own limits.
+cdef uint64_t RESET_BURST = 32768
+cdef uint64_t RESET_RATE = 4096
+# Stream windows become narrow when so many uploads wait for a reserve. Those hold 4 MiB, and 16,384 narrow windows 8 MiB.
+cdef long WIDE_UPLOADS_MAX = 128
+cdef int32_t NARROW_WINDOW_BYTES = 512
 # More than a connection has stream ids.
 cdef uint64_t UNLIMITED = 4_000_000_000
 # grpc-go: pings allowed in excess of the policy before the connection is ended.
@@ -177,17 +182,17 @@ cdef double OFFENCES_FORGIVEN = 10
 cdef Py_ssize_t PARSED_PIECE_BYTES = 16384
 # A read of this size has filled its buffer: the loop would then read this socket up to 32 times before it serves others.
 cdef Py_ssize_t FULL_READ_BYTES = 128 * 1024
-# Deferred requests of a client with too much unread data; more get REFUSED_STREAM, after which a client may retry.
-cdef long POSTPONED_MAX = 2048
 # Deferred calls that are retried at once; the next ones follow when those are answered.
 cdef int RETRIED_AT_ONCE_MAX = 64
 # The cost of a message that cannot be decompressed, in glitches: it may have taken milliseconds.
 cdef double BAD_COMPRESSION_COST = 25.0
 # Precision of deadlines: there is one timer per endpoint, and none per call.
 cdef double TICK_SECONDS = 0.05
-# WINDOW_UPDATE frames accepted without any progress, and additional ones per DATA frame sent (Envoy: 10).
+# WINDOW_UPDATE frames accepted without any progress, and additional ones per DATA frame sent (Envoy: 10) and per call:
+# grpcio opens the window of each call before there is a response.
 cdef long WINDOW_UPDATES_FREE = 1000
 cdef long WINDOW_UPDATES_PER_DATA = 10
+cdef long WINDOW_UPDATES_PER_CALL = 4
 # While the transport is paused: reading stops when this many answers or bytes wait (grpc-go: 100 control items).
 cdef long UNSENT_ANSWERS_MAX = 1000
 cdef size_t UNSENT_BYTES_MAX = 1 << 20
@@ -197,8 +202,8 @@ cdef size_t SENT_BYTES_MAX = 256 * 1024
 cdef int SOCKET_UNSENT_BYTES = 65536
 # The largest message that a stream with nothing unsent may still write on a crowded connection.
 cdef size_t LITTLE_BYTES = 65536
-# Unread answers of unary calls, in bytes, at which a connection is dropped; the last answer is not counted.
-cdef size_t UNREAD_BYTES_MAX = 48 << 20
+# Answers that may be added while a connection has too much unread data; then it is dropped. The last one is not counted.
+cdef size_t EXCESS_BYTES_MAX = 32 << 20
 # Header fields that a connection remembers from one call to the next: the default size of HPACK's table.
 cdef size_t KEPT_FIELDS_BYTES_MAX = 4096
 

@@ -65,7 +65,9 @@ cdef int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noe
             session.reset_received(session.find(frame.hd.stream_id))
     elif kind == SETTINGS:
         session.settings_received = True
-        if not frame.hd.flags & FLAG_ACK:
+        if frame.hd.flags & FLAG_ACK:
+            session.on_settings_acknowledged()
+        else:
             session.glitch(1)
     elif kind == PRIORITY:
         session.glitch(1)
@@ -157,7 +159,7 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
     if frame.hd.type == DATA:
         session.ping_forgiven = True
         session.data_frames += 1
-        session.window_updates = max(0, session.window_updates - WINDOW_UPDATES_PER_DATA)
+        session.window_updates -= WINDOW_UPDATES_PER_DATA
         if frame.hd.flags & FLAG_END_STREAM and session.endpoint.server:
             # A response without trailers; see below.
             call = session.find(frame.hd.stream_id)

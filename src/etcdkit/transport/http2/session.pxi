@@ -13,6 +13,7 @@ cdef class Session:
         self.fd = -1
         self.certificate_name = False
         self.writable = True
+        self.stream_window_bytes = endpoint.stream_window_bytes
         self.made_at = monotonic()
         self.last_read = self.last_progress = self.glitch_at = self.made_at
         self.glitch_tokens = endpoint.glitch_burst
@@ -87,6 +88,8 @@ cdef class Session:
         self.parse(data)
         if self.doomed:
             self.drop_uploads()
+        if self.reserve_queue is not None:
+            self.adjust_stream_windows()
         if self.in_headers and not self.headers_at:
             self.headers_at = monotonic()
         if self.events:
@@ -183,9 +186,16 @@ cdef class Session:
         if self.crowded and 2 * self.unary_running < UNARY_RUNNING_MAX:
             self.resume_for(&self.crowded)
 
-    cdef take_no_more_than_is_read(self):
-        """Abort if too much is unread. A last resort where `defer` cannot help: the answer to a write cannot be made later."""
-        if self.queued_bytes > UNREAD_BYTES_MAX and not self.closing and self.endpoint.server:
+    cdef limit_unread(self, size_t queued_before):
+        """Count an answer that was just queued. A last resort where `defer` cannot help: the answer to a write cannot wait.
+
+        The answer that crosses the connection's limit does not count: a list may have any size.
+        """
+        if queued_before <= self.endpoint.queued_bytes_max:
+            self.excess_bytes = 0
+        elif self.excess_bytes <= EXCESS_BYTES_MAX or queued_before <= self.endpoint.queued_bytes_max + EXCESS_BYTES_MAX:
+            self.excess_bytes += self.queued_bytes - queued_before
+        elif not self.closing and self.endpoint.server:
             self.abort("the peer does not read what it asked for")
 
     # ---- sending
@@ -388,6 +398,9 @@ cdef class Session:
 
     cdef void note_progress(self, double now):
         """Record the time of progress since the last sweep: the clock is read here, not for each frame."""
+        if self.crowded:
+            # This side does not read, so the peer is not late.
+            self.last_read = self.headers_at = now
         if self.reads != self.swept_reads:
             self.swept_reads = self.reads
             self.last_read = now
@@ -414,13 +427,44 @@ cdef class Session:
         """A stream has released its reserve: the next ones in the queue may upload."""
         cdef Stream call
         while self.reserve_queue:
-            call = <Stream>self.reserve_queue[0]
-            if call.waits_for_reserve and not call.gone:
-                if self.reserved_bytes + call.partial_need > self.endpoint.reserve_bytes_max:
-                    return
-                call.grant()
-                self.mark_dirty()
-            self.reserve_queue.popleft()
+            call = <Stream>next(iter(self.reserve_queue))
+            if self.reserved_bytes + call.partial_need > self.endpoint.reserve_bytes_max:
+                return
+            del self.reserve_queue[call]
+            call.grant()
+            self.mark_dirty()
+
+    cdef void adjust_stream_windows(self):
+        """Narrow all stream windows while many uploads wait for a reserve, and widen them when none waits."""
+        cdef nghttp2_settings_entry entry
+        cdef int32_t wanted = self.stream_window_bytes
+        # One change at a time: nghttp2 keeps each until it is acknowledged.
+        if self.h2 == NULL or not self.endpoint.server or not self.settings_acknowledged:
+            return
+        if len(self.reserve_queue) > WIDE_UPLOADS_MAX:
+            wanted = NARROW_WINDOW_BYTES
+        elif not self.reserve_queue:
+            wanted = self.endpoint.stream_window_bytes
+        if wanted == self.stream_window_bytes:
+            return
+        self.stream_window_bytes = wanted
+        self.settings_acknowledged = False
+        entry.settings_id = SETTINGS_INITIAL_WINDOW_SIZE
+        entry.value = wanted
+        nghttp2_submit_settings(self.h2, 0, &entry, 1)
+
+    cdef void on_settings_acknowledged(self):
+        """The peer uses the announced stream window now. If it is narrow, let streams go on that have used more of it."""
+        cdef Stream call
+        self.settings_acknowledged = True
+        if self.stream_window_bytes != NARROW_WINDOW_BYTES:
+            return
+        for call in self.open_calls():
+            if call.ignoring:
+                continue
+            # This returns the bytes that are consumed already.
+            nghttp2_session_consume_stream(self.h2, call.id, 0)
+            call.ask_reserve()
 
     # ---- streams
 
@@ -439,6 +483,7 @@ cdef class Session:
             (<Stream>self.first_open).previous_open = <PyObject *>stream
         self.first_open = <PyObject *>stream
         self.open_streams += 1
+        self.window_updates -= WINDOW_UPDATES_PER_CALL
 
     cdef void unlink(self, Stream stream):
         if stream.next_open != NULL:
@@ -534,7 +579,8 @@ cdef class Session:
             call.settle()
             return
         if self.queued_bytes > self.endpoint.queued_bytes_max:
-            if len(self.postponed) < POSTPONED_MAX:
+            # Every open call may wait. Only cancelled ones, which stay in the list, can fill it.
+            if len(self.postponed) < <long>self.endpoint.streams_max:
                 self.postponed.append(call)
             else:
                 call.reset(REFUSED_STREAM)

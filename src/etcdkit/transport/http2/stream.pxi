@@ -170,7 +170,7 @@ cdef class Stream:
         cdef size_t wanted = self.partial_have + size
         cdef size_t room
         if self.partial == NULL:
-            room = min(self.partial_need, max(wanted, <size_t>self.session.endpoint.stream_window_bytes))
+            room = min(self.partial_need, max(wanted, <size_t>self.session.stream_window_bytes))
             self.partial = PyBytes_New(NULL, room)
             self.partial_room = room
             self.ask_reserve()
@@ -233,15 +233,15 @@ cdef class Stream:
         """Ask for extra window for a message that is too large for the stream's window: now, or after other streams."""
         cdef Session session = self.session
         cdef Endpoint endpoint = session.endpoint
-        if self.reserved or self.waits_for_reserve or 2 * self.partial_need <= <size_t>endpoint.stream_window_bytes:
+        if self.reserved or self.waits_for_reserve or 2 * (self.partial_need + 5) <= <size_t>session.stream_window_bytes:
             return 0
         if not session.reserve_queue and session.reserved_bytes + self.partial_need <= endpoint.reserve_bytes_max:
             self.grant()
             return 0
         self.waits_for_reserve = True
         if session.reserve_queue is None:
-            session.reserve_queue = collections.deque()
-        session.reserve_queue.append(self)
+            session.reserve_queue = collections.OrderedDict()
+        session.reserve_queue[self] = None
         return 0
 
     cdef void grant(self):
@@ -261,8 +261,12 @@ cdef class Stream:
             nghttp2_session_set_local_window_size(h2, 0, self.id, <int32_t>min(window, <int64_t>0x7FFFFFFF))
 
     cdef void release_reserve(self):
-        if not self.reserved:
+        """Return the reserve, or stop waiting for one."""
+        if not self.reserved and not self.waits_for_reserve:
             return
+        if self.waits_for_reserve and self.session.reserve_queue is not None:
+            self.session.reserve_queue.pop(self, None)
+        self.waits_for_reserve = False
         self.session.reserved_bytes -= self.reserved
         self.reserved = 0
         if self.session.reserve_queue and self.session.h2 != NULL:
@@ -276,7 +280,6 @@ cdef class Stream:
         """Drop the incomplete message and all received bytes, and correct the counters."""
         Py_XDECREF(self.partial)
         self.partial = NULL
-        self.waits_for_reserve = False
         self.unhold(self.held)
         self.release_reserve()
 
@@ -288,7 +291,6 @@ cdef class Stream:
             self.partial = NULL
             self.unhold(self.partial_have)
             self.partial_have = self.partial_need = 0
-            self.waits_for_reserve = False
             self.release_reserve()
 
     cdef int refuse(self, int reason, uint32_t value) except -1:
@@ -366,6 +368,7 @@ cdef class Stream:
 
     cpdef respond(self, object message):
         """Answer a unary call: headers, one framed message (bytes, or a list of bytes), status OK."""
+        cdef size_t queued_before = self.session.queued_bytes
         if self.closed:
             self.release_slot()
             self.settle()
@@ -378,8 +381,8 @@ cdef class Stream:
         self.finishing = True
         if self.watched:
             self.session.endpoint.forget_deadline(self)
-        self.session.take_no_more_than_is_read()
         self.queue_message(message)
+        self.session.limit_unread(queued_before)
         self.count_end(0)
         if not self.started:
             self.submit_head()
