@@ -40,7 +40,7 @@ class MustWait(Exception):
     """A step is not possible now. `str()` says why, for the operator."""
 
 
-async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger) -> ResultT:
+async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger, text: str = "auto-join: waiting", **fields: object) -> ResultT:
     """Run `step` until it raises no MustWait; log why it has to wait."""
     clock = asyncio.get_running_loop().time
     told, told_at, pause = "", -inf, RETRY_SECONDS_FIRST
@@ -50,6 +50,6 @@ async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger) ->
         except MustWait as reason:
             if str(reason) != told or clock() - told_at >= REMIND_SECONDS:
                 told, told_at = str(reason), clock()
-                log_warn(log, "auto-join: waiting", reason=told)
+                log_warn(log, text, reason=told, **fields)
         await asyncio.sleep(pause)
         pause = min(pause * RETRY_GROWTH, RETRY_SECONDS_MAX)
