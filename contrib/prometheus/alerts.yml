@@ -67,6 +67,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Committing takes {{ $value }} s at {{ $labels.instance }}."}
+      - alert: EtcdkitMemberRepaired
+        expr: "etcdkit_self_repair_last_timestamp_seconds > 0 and time() - etcdkit_self_repair_last_timestamp_seconds < 86400"
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has repaired corrupt or lost files: check its disk."}
       - alert: EtcdkitSpaceEnds
         expr: "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.9 and etcd_server_quota_backend_bytes > 0"
         for: 10m

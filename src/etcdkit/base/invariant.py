@@ -10,6 +10,10 @@ class InvariantError(AssertionError):
     """
 
 
+class EntriesLost(InvariantError):
+    """The leader has an acknowledgement of this member for entries that its log lacks."""
+
+
 class StorageError(Exception):
     """A disk operation failed, or the data is not acceptable: the member stops, and a restart may recover.
 

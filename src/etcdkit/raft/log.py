@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from etcdkit.base.invariant import InvariantError
+from etcdkit.base.invariant import EntriesLost, InvariantError
 from etcdkit.pb.raft_values import Entry, Snapshot
 from etcdkit.raft.config import Logger
 from etcdkit.raft.errors import LogCompacted, LogError, LogUnavailable
@@ -211,7 +211,7 @@ class RaftLog:
         if index <= self.committed:
             return
         if index > self.last_index:
-            raise InvariantError(
+            raise EntriesLost(
                 f"tocommit({index}) is out of range [lastIndex({self.last_index})]. "
                 "Was the raft log corrupted, truncated, or lost?"
             )

@@ -52,6 +52,7 @@ class ServerSettings:
     max_learners: int = 1
     pre_vote: bool = True
     fast_failover: bool = True
+    self_repair: bool = True
     avoid_leadership: bool = False
     slow_disk_handover_seconds: float = 0.0
     auth_token: str = "simple"

@@ -29,6 +29,7 @@ SLOW_SYNCS_SHARE_MAX: Final = 0.01
 SLOW_SYNCS_MIN: Final = 20  # fewer happen on any disk, for example during a start
 SLOW_SYNCS_IN_SURVEY_MIN: Final = 4  # of at least survey.SYNC_PROBES
 LEADER_CHANGES_HOURLY_MAX: Final = 3
+REPAIR_NOTICE_SECONDS: Final = 7 * 24 * 3600
 # etcd's own warning has the same limit.
 CLOCK_SECONDS_MAX: Final = 1.0
 
@@ -245,6 +246,9 @@ def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
         if free < needed:
             text = f"The disk of {each.name} has {human_bytes(free)} free; {work} needs {human_bytes(needed)}."
             yield Finding(text, f"df -h DATA_DIR  # on {each.name}: remove other files, or make the disk larger")
+        if facts.now - (each.metric("etcdkit_self_repair_last_timestamp_seconds") or 0) < REPAIR_NOTICE_SECONDS:
+            text = f"Member {each.name} has repaired corrupt or lost files in the last week; its disk may be failing."
+            yield Finding(text, f"dmesg --level=err,warn  # on {each.name}: check the disk, also with smartctl -a")
 
 
 def _quota(each: MemberFacts) -> int:

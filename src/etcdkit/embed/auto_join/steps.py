@@ -40,7 +40,9 @@ class MustWait(Exception):
     """A step is not possible now. `str()` says why, for the operator."""
 
 
-async def repeat(step: Callable[[], Awaitable[ResultT]], log: logging.Logger, text: str = "auto-join: waiting", **fields: object) -> ResultT:
+async def repeat(
+    step: Callable[[], Awaitable[ResultT]], log: logging.Logger, text: str = "auto-join: waiting", **fields: object
+) -> ResultT:
     """Run `step` until it raises no MustWait; log why it has to wait."""
     clock = asyncio.get_running_loop().time
     told, told_at, pause = "", -inf, RETRY_SECONDS_FIRST

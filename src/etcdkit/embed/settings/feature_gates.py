@@ -53,6 +53,11 @@ GATES: Final[Mapping[str, Gate]] = {
         "fast_failover",
         "Only in etcdkit. Retry writes that a leader change has lost, and replace a crashed or removed leader at once.",
     ),
+    "SelfRepair": Gate(
+        BETA,
+        "self_repair",
+        "Only in etcdkit. Repair a corrupt store at startup, and hold back a member that has lost log entries.",
+    ),
 }
 # Each sets all gates of its stage that are not named.
 STAGE_GATES: Final = {"AllAlpha": ALPHA, "AllBeta": BETA}

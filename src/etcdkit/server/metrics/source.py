@@ -92,6 +92,8 @@ class MetricsSource:
     # Server
     disk_free_bytes: int = 0
     defrag_needed_bytes: int = 0
+    self_repairs_total: int = 0
+    self_repair_last_seconds: int = 0
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
     audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason

@@ -288,8 +288,7 @@ class ClusterMembership:
         """Read everything from the v2 store, as a 3.5 member does; only the downgrade is read from the backend."""
         self._members.clear()
         self._removed.clear()
-        for path in self._v2store.list_children(MEMBERS_PREFIX):
-            member = self._recover_member(path)
+        for member in read_members(self._v2store):
             self._members[member.id] = member
         for path in self._v2store.list_children(REMOVED_PREFIX):
             self._removed.add(int(path.rsplit("/", 1)[1], 16))
@@ -310,12 +309,17 @@ class ClusterMembership:
         self._check_local_version()
         self.adopt_store()
 
-    def _recover_member(self, path: str) -> Member:
-        raft_attributes = self._v2store.find_value(f"{path}/raftAttributes")
-        if raft_attributes is None:
-            raise InvariantError(f"the v2 store has {path} without raftAttributes")
-        record = json.loads(raft_attributes) | json.loads(self._v2store.find_value(f"{path}/attributes") or "{}")
-        return Member.from_json(json.dumps(record | {"id": int(path.rsplit("/", 1)[1], 16)}))
+
+def read_members(v2store: V2Store) -> list[Member]:
+    return [_read_member(v2store, path) for path in v2store.list_children(MEMBERS_PREFIX)]
+
+
+def _read_member(v2store: V2Store, path: str) -> Member:
+    raft_attributes = v2store.find_value(f"{path}/raftAttributes")
+    if raft_attributes is None:
+        raise InvariantError(f"the v2 store has {path} without raftAttributes")
+    record = json.loads(raft_attributes) | json.loads(v2store.find_value(f"{path}/attributes") or "{}")
+    return Member.from_json(json.dumps(record | {"id": int(path.rsplit("/", 1)[1], 16)}))
 
 
 def conf_state_of(members: Sequence[Member]) -> ConfState:

@@ -49,6 +49,7 @@ def test_gates_set_their_features(read, source):
         "CompactHashCheck",
         "TxnModeWriteWithSharedBuffer",
         "FastFailover",
+        "SelfRepair",
     }
 
 
@@ -60,6 +61,7 @@ def test_a_repeated_flag_adds_up(read):
         "TxnModeWriteWithSharedBuffer",
         "FastLeaseKeepAlive",
         "FastFailover",
+        "SelfRepair",
     }
 
 
