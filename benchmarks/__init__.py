@@ -10,6 +10,7 @@
     failover    the longest put while the leader goes away; failover_chart, a command of its own, draws it
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
+    full_size   routine work on the store of a Kubernetes cluster, at four scales
     clients     the load clients, each in its own process, and the empty server that measures their limit
     paired      a command of its own: a small difference between two builds, or the cost of a flag
 

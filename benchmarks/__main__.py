@@ -12,6 +12,9 @@ from types import FrameType
 from typing import Final
 
 from benchmarks import catalogue, pictures, report
+from benchmarks.full_size import tables
+from benchmarks.full_size.scenario import KubernetesStore
+from benchmarks.full_size.steps import STEPS
 from benchmarks.h2load import find_h2load
 from benchmarks.machine import describe_machine
 from benchmarks.member import (
@@ -20,15 +23,17 @@ from benchmarks.member import (
     OUR_FLAGS_VARIABLE,
     REFERENCE_VARIABLE,
     REPOSITORY,
+    Contender,
     choose_contenders,
 )
 from benchmarks.process import BenchError, end_all
 from benchmarks.runner import Run, run_all
-from benchmarks.scenario import Workbench
+from benchmarks.scenario import FLEET_CLIENTS, Workbench
 
 ROUNDS_DEFAULT: Final = 5
 DOCUMENT: Final = REPOSITORY / "docs/start/benchmarks.md"
 CHART: Final = REPOSITORY / "docs/benchmarks/headline.svg"
+SERVERS: Final = {"ours": Contender.OURS, "etcd": Contender.ETCD}
 EXIT_FAILED: Final = 1
 EXIT_USAGE: Final = 2
 # The shell's exit code for a program that SIGINT ended.
@@ -56,18 +61,19 @@ def main(arguments: list[str]) -> int:
         return EXIT_USAGE
     try:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=options.dir) as name:
-            bench = Workbench(Path(name), quick=options.quick)
+            bench = Workbench(Path(name), quick=options.quick, fleet_clients=options.fleet_clients)
             has_v2 = any(scenario in catalogue.V2 for scenario in scenarios)
             about = describe_machine(bench.folder, has_v2=has_v2)
             print("\n".join(about), flush=True)
             try:
-                run = run_all(bench, scenarios, 1 if options.quick else options.rounds)
+                run = run_all(bench, scenarios, 1 if options.quick else options.rounds, SERVERS.get(options.server))
             finally:
                 end_all()
     except KeyboardInterrupt:
         print("interrupted; everything that was started has ended", file=sys.stderr)
         return EXIT_INTERRUPTED
     show(run)
+    show_stores(run, [one for one in scenarios if isinstance(one, KubernetesStore)], is_quick=options.quick)
     has_failed = any(result.failure for result in run.results)
     if options.write and not has_failed:
         write_page(run, about, is_failover=options.only == "failover")
@@ -85,7 +91,15 @@ def write_page(run: Run, about: list[str], *, is_failover: bool) -> None:
 
 def parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description="Ours and the real etcd, in turn.")
-    parser.add_argument("--only", default="", metavar="NAME,...", help="these rows; `put` means all that begin put-")
+    parser.add_argument(
+        "--only",
+        default="",
+        metavar="NAME,...",
+        help="these rows; `put` means all that begin put-. The Kubernetes stores are small, medium, full and 8gb; "
+        f"full-STEP is one of {', '.join(step.name for step in STEPS)}",
+    )
+    parser.add_argument("--server", choices=SERVERS, help="measure only this one")
+    parser.add_argument("--fleet-clients", type=positive, default=FLEET_CLIENTS, metavar="N", help="default 2000")
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(
@@ -110,8 +124,10 @@ def positive(text: str) -> int:
 
 def check_can_write(options: argparse.Namespace) -> None:
     """Raise ValueError if only a part is measured: the document must be one complete run."""
-    if options.write and (options.quick or options.our_flags or options.only not in ("", "failover")):
-        raise ValueError("--write wants all rows of the page, or --only failover; without --quick and --our-flags")
+    if options.write and (options.quick or options.our_flags or options.server or options.only not in ("", "failover")):
+        raise ValueError(
+            "--write wants all rows of the page, or --only failover; without --quick, --server, --our-flags"
+        )
 
 
 def check_programs() -> None:
@@ -126,6 +142,15 @@ def show(run: Run) -> None:
     print(report.plain(report.table(run)))
     for note in report.notes(run):
         print(f"* {note}")
+
+
+def show_stores(run: Run, stores: list[KubernetesStore], *, is_quick: bool) -> None:
+    """Print the tables of the Kubernetes stores as Markdown, for docs/start/benchmarks.md."""
+    for store in stores:
+        print(f"\n{store.scale.name}:\n\n{tables.steps_table(run, store)}")
+    complete = [store for store in stores if store.steps == STEPS]
+    if complete and not is_quick:
+        print(f"\nOne member of ours, in MiB:\n\n{tables.planning_table(run, complete)}")
 
 
 def end_as_by_ctrl_c(number: int, frame: FrameType | None) -> None:

@@ -11,6 +11,8 @@ from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.distance import Distance
 from benchmarks.failover import FAULTS, Failover
+from benchmarks.full_size.objects import SCALES
+from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
@@ -251,7 +253,6 @@ GROUPS: Final = {
         "cluster-range",
         "memory-keys",
         "real-txn-5",
-        "real-list-5",
     ),
 }
 
@@ -274,11 +275,12 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
 )
 
 
-# Only on request, by `--only large` and `--only pauses`: a round takes some minutes.
-ON_REQUEST: Final = (
+# Only on request, such as `--only large`, `--only pauses` or `--only full`: a round takes some minutes.
+ON_REQUEST: Final[tuple[Scenario, ...]] = (
     LargeStore(),
     LoopPauses(millions=1, target_ms=20.0),
     LoopPauses(millions=5, target_ms=50.0),
+    *(KubernetesStore(scale=scale) for scale in SCALES),
 )
 ALL: Final = (*SCENARIOS, *ON_REQUEST)
 
@@ -297,7 +299,12 @@ def select(names: list[str]) -> list[Scenario]:
     for name in names:
         if not any(matches(row, name) for row in all_rows()):
             raise ValueError(f"no scenario {name!r}; there are: {', '.join(row.name for row in all_rows())}")
-    return [scenario for scenario in ALL if any(matches(row, name) for row in scenario.rows for name in names)]
+
+    def is_wanted(row: Row) -> bool:
+        return any(matches(row, name) for name in names)
+
+    chosen = [scenario for scenario in ALL if any(is_wanted(row) for row in scenario.rows)]
+    return [one.narrow(is_wanted) if isinstance(one, KubernetesStore) else one for one in chosen]
 
 
 def matches(row: Row, name: str) -> bool:

@@ -13,7 +13,6 @@ HEADLINE: Final = {
     "real-paced-rss": "paced: memory",
     "real-distance-follower": "5 ms apart: get at a follower",
     "real-txn-5": "transactions of 5 kB",
-    "real-list-5": "list of values of 5 kB",
     "put-1x1": "puts, one at a time",
     "put-100x10": "puts, 1,000 at a time",
     "cluster-range": "reads, three members",

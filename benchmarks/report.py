@@ -32,7 +32,7 @@ def table(run: Run) -> list[list[str]]:
     if any(result.samples[Contender.DEBIAN] for result in run.results):
         cells[0] += [f"etcd {Contender.DEBIAN.value}", "ours/best"]
         for line, result in zip(cells[1:], run.results, strict=True):
-            line += [_median_and_range(result, Contender.DEBIAN), _figure(result.ratio_to_best)]
+            line += [median_and_range(result, Contender.DEBIAN), format_figure(result.ratio_to_best)]
     if any(result.failed(Contender.OURS) is not None for result in run.results):
         cells[0].append("failed ours / etcd")
         for line, result in zip(cells[1:], run.results, strict=True):
@@ -45,10 +45,10 @@ def _cells(result: Result) -> list[str]:
     sign = ("ours " if row.target_is_ours else "") + ("<=" if row.lower_is_better else ">=")
     return [
         row.title,
-        _median_and_range(result, Contender.OURS),
-        _median_and_range(result, Contender.ETCD),
+        median_and_range(result, Contender.OURS),
+        median_and_range(result, Contender.ETCD),
         row.unit,
-        _figure(result.ratio),
+        format_figure(result.ratio),
         NOTHING if row.target is None else f"{sign} {row.target}",
         _mark(result),
         _cpu(result.median_cpu_us(Contender.OURS)),
@@ -71,13 +71,13 @@ def _is_noisy(result: Result, contender: Contender) -> bool:
     return bool(values) and max(values) > SPREAD_MAX * min(values)
 
 
-def _median_and_range(result: Result, contender: Contender) -> str:
+def median_and_range(result: Result, contender: Contender) -> str:
     values = [sample.value for sample in result.samples[contender]]
-    median = _figure(result.median(contender))
-    return f"{median} ({_figure(min(values))} to {_figure(max(values))})" if len(values) > 1 else median
+    median = format_figure(result.median(contender))
+    return f"{median} ({format_figure(min(values))} to {format_figure(max(values))})" if len(values) > 1 else median
 
 
-def _figure(value: float | None) -> str:
+def format_figure(value: float | None) -> str:
     if value is None:
         return NOTHING
     if value < 0.005:
@@ -190,7 +190,7 @@ def failover_document(run: Run) -> str:
         "| --- | ---: | ---: | ---: | ---: |",
     ]
     for result in run.results:
-        ours, theirs = (_median_and_range(result, one) for one in (Contender.OURS, Contender.ETCD))
+        ours, theirs = (median_and_range(result, one) for one in (Contender.OURS, Contender.ETCD))
         lines.append(f"| {result.row.title} | {ours} | {theirs} | {result.ratio:.3f} | {_failed(result)} |")
     return _between_marks("failover", '"--write --only failover"', "\n".join(lines))
 

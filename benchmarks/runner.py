@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.catalogue import FAILOVER, REAL
+from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
@@ -29,6 +30,12 @@ class Result:
     failure: str | None = None
     # The reasons why measurements were repeated.
     repeated: list[str] = field(default_factory=list)
+
+    def add(self, contender: Contender, sample: Sample) -> None:
+        if sample.error is None:
+            self.samples[contender].append(sample)
+        else:
+            self.failure = f"{contender.value}: {sample.error}"
 
     def median(self, contender: Contender) -> float | None:
         return _median([sample.value for sample in self.samples[contender]])
@@ -95,8 +102,8 @@ class Run:
         return capacity.requests_per_second / fastest if fastest else None
 
 
-def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
-    """Run all scenarios. A failure is noted in its row, and the others continue."""
+def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int, only: Contender | None = None) -> Run:
+    """Run all scenarios, with all contenders or `only` one. A failure is noted in its row, and the others continue."""
     run = Run(rounds=rounds)
     stolen_before, all_before = read_cpu_ticks()
     for scenario in scenarios:
@@ -105,7 +112,7 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
         results = [Result(row=row) for row in scenario.rows]
         run.results.extend(results)
         try:
-            _run_rounds(bench, scenario, results, min(rounds, scenario.rounds_max or rounds))
+            _run_rounds(bench, scenario, results, min(rounds, scenario.rounds_max or rounds), only)
         except BenchError as error:
             say(f"  failed: {error}")
             for result in results:
@@ -115,15 +122,19 @@ def run_all(bench: Workbench, scenarios: list[Scenario], rounds: int) -> Run:
     return run
 
 
-def _run_rounds(bench: Workbench, scenario: Scenario, results: list[Result], rounds: int) -> None:
+def _run_rounds(
+    bench: Workbench, scenario: Scenario, results: list[Result], rounds: int, only: Contender | None
+) -> None:
     say(", ".join(row.title for row in scenario.rows))
-    contenders = _contenders_of(scenario)
+    contenders = [one for one in _contenders_of(scenario) if only in (None, one)]
     for number in range(1, rounds + 1):
         for contender in contenders:
             samples = _measure(bench, scenario, contender, results)
             for result in results:
-                result.samples[contender].append(samples[result.row.name])
-            figures = ", ".join(f"{samples[row.name].value:,.4g} {row.unit}" for row in scenario.rows)
+                if result.row.name in samples:
+                    result.add(contender, samples[result.row.name])
+            rows = [row for row in scenario.rows if row.name in samples and not samples[row.name].error]
+            figures = ", ".join(f"{samples[row.name].value:,.4g} {row.unit}" for row in rows)
             say(f"  round {number} {contender.value:7} {figures}")
 
 
@@ -132,7 +143,7 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
-    if scenario in (*REAL, *FAILOVER):  # their targets are relative to a current etcd
+    if scenario in (*REAL, *FAILOVER) or isinstance(scenario, KubernetesStore):  # relative to a current etcd
         return [Contender.OURS, Contender.ETCD]
     return choose_contenders()
 

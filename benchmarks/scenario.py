@@ -22,6 +22,7 @@ QUICK_DIVISOR: Final = 50
 # The warm-up has a tenth of the measured calls, to fill caches and heaps.
 WARM_UP_DIVISOR: Final = 10
 CHECK_SECONDS_MAX: Final = 60.0
+FLEET_CLIENTS: Final = 2_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,14 +50,20 @@ class Sample:
     anonymous_mib: float | None = None
     # The number of failed requests, in scenarios that go on after one.
     failed: int | None = None
+    # The longest request of the load that ran beside the measured work.
+    longest_ms: float | None = None
+    disk_mib: float | None = None
+    # Why this row was not measured, in scenarios that go on with their other rows. The value then means nothing.
+    error: str | None = None
 
 
 class Workbench:
     """The place for measurements: a temporary folder, emptied after each one, and the size of the counts."""
 
-    def __init__(self, folder: Path, *, quick: bool = False) -> None:
+    def __init__(self, folder: Path, *, quick: bool = False, fleet_clients: int = FLEET_CLIENTS) -> None:
         self.folder = folder
         self.quick = quick
+        self.fleet_clients = fleet_clients
 
     def count(self, full: int) -> int:
         """Return the count to use: `full`, or less with --quick."""
@@ -114,7 +121,7 @@ class Scenario(Protocol):
         """The maximum number of rounds, for long measurements whose results hardly vary; None: no maximum."""
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
-        """Return one result per row, by its name. Raises BenchError."""
+        """Return one result per row that applies to the contender, by its name. Raises BenchError."""
 
 
 @contextmanager

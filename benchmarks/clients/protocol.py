@@ -108,7 +108,16 @@ class DelayJob:
     puts: int
 
 
-Job = LoadJob | WatchJob | WaitJob | ProbeJob | PacedJob | UpdateJob | DelayJob
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PodJob:
+    """Watched updates of random pods, until `Client.end`."""
+
+    address: str
+    pods: int
+    per_second: int
+
+
+Job = LoadJob | WatchJob | WaitJob | ProbeJob | PacedJob | UpdateJob | DelayJob | PodJob
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,6 +128,7 @@ class Outcome:
     client_cpu_seconds: float
     # Of each request or event, in seconds, if the client measures them.
     times: list[float] = field(default_factory=list)
+    failed: int = 0
 
     @property
     def client_busy(self) -> float:

@@ -12,7 +12,7 @@ def names(*only: str) -> list[str]:
 
 
 def test_no_name_selects_everything_but_the_large_stores() -> None:
-    large = names("large", "pauses")
+    large = names("large", "pauses", "small", "medium", "full", "8gb")
     assert names() + large == [row.name for row in catalogue.all_rows()]
     assert len(large) > 10
     assert len(set(names())) == len(names())
@@ -29,6 +29,11 @@ def test_a_whole_name_selects_one_row() -> None:
 def test_rows_of_one_scenario_come_together() -> None:
     """They are made by one load."""
     assert names("start-keys") == ["load-keys", "memory-keys", "start-keys"]
+
+
+def test_a_store_runs_only_the_steps_that_are_needed() -> None:
+    assert names("8gb-keys", "8gb-restart") == ["8gb-restart-warm", "8gb-restart-cold", "8gb-keys", "8gb-longest"]
+    assert names("full-repair") == ["full-join", "full-repair", "full-repair-ratio", "full-longest"]
 
 
 def test_a_group_selects_the_rows_that_are_quoted() -> None:

@@ -1,0 +1,115 @@
+"""The pods and events of a Kubernetes cluster, and the loader that writes them. All comes from fixed seeds."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections import deque
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from benchmarks import messages
+from benchmarks.process import BenchError
+from etcdkit.pb import rpc_pb2
+from etcdkit.transport.grpc.blocking import BlockingCall, BlockingChannel
+from etcdkit.transport.grpc.client_call import failure
+
+PODS: Final = b"/registry/pods/"
+PODS_END: Final = b"/registry/pods0"
+POD_BYTES_MIN: Final = 3_000
+POD_BYTES_MAX: Final = 9_000
+EVENT_BYTES: Final = 600
+PODS_PER_NAMESPACE: Final = 100
+PUTS_PER_TXN: Final = 20
+CALLS_IN_FLIGHT: Final = 64
+CALL_SECONDS_MAX: Final = 120.0
+# More entries than lie between two snapshots. After them, neither the log in memory nor a restart has the loader's
+# large transactions, and a new member needs a snapshot.
+SINGLE_WRITES: Final = 11_000
+
+# Values are cut from it: to generate each one would make the loader the limit.
+_NOISE: Final = random.Random(1).randbytes(1 << 20)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Scale:
+    """The size of a cluster. It has two events for each pod, and a third of the pods are written twice."""
+
+    name: str
+    pods: int
+    updates_per_second: int
+
+
+FULL: Final = Scale(name="full", pods=150_000, updates_per_second=300)
+SCALES: Final = (
+    Scale(name="small", pods=1_500, updates_per_second=30),
+    Scale(name="medium", pods=15_000, updates_per_second=100),
+    FULL,
+    Scale(name="8gb", pods=630_000, updates_per_second=300),
+)
+
+
+def pod_key(number: int) -> bytes:
+    return PODS + b"namespace-%04d/deployment-7d9f8b6c5d-%06d" % (number // PODS_PER_NAMESPACE, number)
+
+
+def event_key(number: int) -> bytes:
+    return b"/registry/events/%s.%016x" % (pod_key(number // 2).removeprefix(PODS), number)
+
+
+def make_value(key: bytes, rng: random.Random) -> bytes:
+    size = rng.randint(POD_BYTES_MIN, POD_BYTES_MAX) if key.startswith(PODS) else EVENT_BYTES
+    start = rng.randrange(len(_NOISE) - size)
+    return _NOISE[start : start + size]
+
+
+def count_recent(pods: int) -> int:
+    """Return how many pods are written last, each in a revision of its own. A watch from the past reads them."""
+    return min(pods, FULL.pods) // 15
+
+
+def load(channel: BlockingChannel, pods: int) -> int:
+    """Fill an empty store in random order. Return the last revision before the recent writes."""
+    rng = random.Random(2)
+    keys = [pod_key(number) for number in range(pods)]
+    again = rng.sample(keys, pods // 3)
+    recent = again[: count_recent(pods)]
+    keys += again[len(recent) :]
+    keys += [event_key(number) for number in range(2 * pods)]
+    rng.shuffle(keys)
+    heartbeats = [b"/registry/leases/kube-node-lease/node"] * (SINGLE_WRITES - len(recent))
+    revision = 1 + _send(channel, _transactions(keys, PUTS_PER_TXN, rng))
+    revision += _send(channel, _transactions(heartbeats, 1, rng))
+    _send(channel, _transactions(recent, 1, rng))
+    return revision
+
+
+def _transactions(keys: list[bytes], puts: int, rng: random.Random) -> Iterator[bytes]:
+    for at in range(0, len(keys), puts):
+        request = rpc_pb2.TxnRequest()
+        for key in dict.fromkeys(keys[at : at + puts]):  # a transaction may put a key only once
+            put = request.success.add().request_put
+            put.key = key
+            put.value = make_value(key, rng)
+        yield request.SerializeToString()
+
+
+def _send(channel: BlockingChannel, transactions: Iterable[bytes]) -> int:
+    """Return how many transactions were sent. All have succeeded."""
+    calls: deque[BlockingCall] = deque()
+    count = 0
+    for message in transactions:
+        calls.append(channel.begin(messages.TXN_PATH, message, time.monotonic() + CALL_SECONDS_MAX, ()))
+        count += 1
+        if len(calls) == CALLS_IN_FLIGHT:
+            _wait_success(calls.popleft())
+    for call in calls:
+        _wait_success(call)
+    return count
+
+
+def _wait_success(call: BlockingCall) -> None:
+    call.wait()
+    if error := failure(call.stream):
+        raise BenchError(f"loading the store: {error}")
