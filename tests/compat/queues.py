@@ -77,6 +77,11 @@ def ask(client: Client, method: str, request: Any, response_type: Any) -> Any:
     return outcome(start(client, method, request), response_type)
 
 
+def rewrite(client: Client, key: bytes) -> None:
+    """Keep the revisions equal: only our members rewrite an unchanged key when its lease enters again."""
+    client.call("KV/Put", rpc_pb2.PutRequest(key=key, ignore_value=True, ignore_lease=True), rpc_pb2.PutResponse)
+
+
 class RandomQueues:
     """Locks `l1`, `l2` and elections `e1`, `e2`, worked on by six leases."""
 
@@ -109,6 +114,8 @@ class RandomQueues:
         before = keys_of(self.client, name)
         mine = name + b"/%x" % lease
         is_new = mine not in [key for key, _ in before]
+        if not is_new:
+            rewrite(self.client, mine)
         stream = start(self.client, *self._request(name, lease))
         self.waiting[name, lease] = stream
         wait_keys(self.client, name, len(before) + is_new)

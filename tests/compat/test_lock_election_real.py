@@ -139,6 +139,17 @@ def test_one_who_enters_again_with_another_value_proclaims_it(tmp_path: Path) ->
     assert both.ours == both.theirs
 
 
+def test_entering_again_takes_one_revision_more_than_upstream(tmp_path: Path) -> None:
+    def script(server: RunningEtcd) -> list[int]:
+        with Client(server.endpoint) as client:
+            request = LockRequest(name=b"l", lease=granted(client, 1))
+            return [ask(client, queues.LOCK, request, v3lock_pb2.LockResponse).header.revision for _ in range(4)]
+
+    both = run_on_both(tmp_path, script)
+
+    assert (both.theirs, both.ours) == ([2, 2, 2, 2], [2, 2, 3, 3])
+
+
 def test_observers_see_every_leader_and_every_proclamation(tmp_path: Path) -> None:
     def script(server: RunningEtcd) -> list[Any]:
         with Client(server.endpoint) as client:
@@ -182,6 +193,8 @@ def test_a_lock_survives_the_restart_of_its_member(tmp_path: Path) -> None:
             seen: list[Any] = [ask(client, queues.LOCK, request, v3lock_pb2.LockResponse).key]
             start(client, queues.LOCK, LockRequest(name=b"l", lease=2))
             wait_keys(client, b"l", 2)
+            queues.rewrite(client, b"l/1")
+            queues.rewrite(client, b"l/2")
             server.kill()
         with starter() as server, Client(server.endpoint) as client:
             seen.append(ask(client, queues.LOCK, request, v3lock_pb2.LockResponse).key)

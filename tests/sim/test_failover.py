@@ -9,6 +9,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP, MSG_TIMEOUT_NOW
 from etcdkit.sim import process
 from etcdkit.sim.requests import OK, LeaseGrant, Range, Renew, V2Call
+from etcdkit.state.alarm import NOSPACE
 from etcdkit.state.request.proposal import PUT
 from tests.sim.failover_bugs import is_proposal
 from tests.sim.scripted import FOREVER_SECONDS, ScriptedRun, script
@@ -159,7 +160,7 @@ def test_a_retry_that_is_lost_in_a_second_leader_change_is_retried():
     play(scenario)
 
 
-@pytest.mark.parametrize("case", ["cancelled", "client gone", "timed out", "membership change"])
+@pytest.mark.parametrize("case", ["cancelled", "client gone", "timed out", "membership change", "alarm"])
 def test_what_is_not_retried(case):
     def scenario(run):
         old, new, follower = run.wait_idle()
@@ -167,6 +168,8 @@ def test_what_is_not_retried(case):
         with run.holding(is_proposal) as held:
             if case == "membership change":
                 run.cluster.add_member(follower, is_learner=True)
+            elif case == "alarm":
+                follower.loop.enter(server.service.raise_alarm, NOSPACE)
             elif case == "timed out":
                 run.send(follower, run.new_put())
                 run.sleep(8.0)

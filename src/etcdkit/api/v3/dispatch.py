@@ -12,6 +12,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.slow_calls import SlowCalls
+from etcdkit.api.v3.local import LocalCall
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, EtcdError, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.tasks import TaskOwner
@@ -108,6 +109,8 @@ class Dispatcher:
     def is_wanted(self, call_id: int) -> bool:
         """Return whether the client still waits: the call is not cancelled, and its deadline has not passed."""
         call = self._calls.get(call_id)
+        if isinstance(call, LocalCall) and getattr(call.origin, "closed", False):
+            return False  # the clean-up of a cancelled Lock or Campaign call
         return call is None or not call.closed
 
     def is_deferred(self, call_id: int) -> bool:

@@ -54,7 +54,7 @@ class ElectionApi:
         try:
             await _put(queue, place.key, place.revision, place.lease, value)
         except EtcdError:
-            await queue.leave_quietly(place)
+            await queue.abandon(place)
             raise
 
     async def _proclaim(self, call: Call, request: v3election_pb2.ProclaimRequest) -> bytes:

@@ -10,9 +10,12 @@ that one is deleted, only one waiter wakes up, and nothing is polled.
 Clients use it over the network, and the members' Lock and Election services inside the member: see `Calls`.
 
 Rules
-  * After waiting, the own key is read again: its lease may have expired meanwhile, and another waiter has the place
-    (upstream issue 11456: a waiter whose lease has expired must not get the lock).
-  * If a call stops waiting, its key is deleted, unless it was replaced. If that fails, the key ends with its lease.
+  * The read that finds no earlier key must find the own one: its lease may have expired meanwhile, and another waiter
+    has the place (upstream issue 11456: a waiter whose lease has expired must not get the lock).
+  * If a call stops waiting, its key is deleted. If that fails, the key ends with its lease.
+  * That deletion can be applied at any later time, when another call with the same lease has adopted the key and holds
+    the lock. So the call that created a key deletes it only if it is unchanged, and a call that adopts an unchanged key
+    rewrites it. A call that adopted a key deletes it only behind an earlier key, where it holds no lock.
 
 Upstream: clientv3/concurrency. Details that the source leaves open are those of a running 3.5.1.
 """
@@ -21,7 +24,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -68,6 +71,7 @@ class Place:
     lease: int
     header: rpc.ResponseHeader  # of the response that contained it
     value: bytes  # the key's value; another one than requested if the key existed before
+    is_adopted: bool = False  # an earlier call with the same lease created the key
 
 
 class Queue:
@@ -80,16 +84,25 @@ class Queue:
     # -- places
 
     async def enter(self, lease: int, value: bytes = b"") -> Place:
-        """Take a place, or find the one that this lease already has."""
+        """Take a place, or adopt the one that this lease already has. If its value differs, the caller must put it."""
         lease = lease or await self.grant()
         key = self.prefix + b"%x" % lease
-        response = await self.txn(
-            txn_request([compare("create", key, "=", 0)], [put_request(key, value, lease=lease)], [range_request(key)])
-        )
-        if response.succeeded:
-            return Place(key, response.header.revision, lease, response.header, value)
-        found = response.responses[0].response_range.kvs[0]
-        return Place(key, found.create_revision, lease, response.header, found.value)
+        is_absent = compare("create", key, "=", 0)
+        request = txn_request([is_absent], [put_request(key, value, lease=lease)], [range_request(key)])
+        while True:
+            response = await self.txn(request)
+            if response.succeeded:
+                return Place(key, response.header.revision, lease, response.header, value)
+            found = response.responses[0].response_range.kvs[0]
+            needs_rewrite = found.version == 1 and found.value == value
+            if not needs_rewrite or await self._maybe_rewrite(found):
+                return Place(key, found.create_revision, lease, response.header, found.value, is_adopted=True)
+
+    async def _maybe_rewrite(self, found: kv_pb2.KeyValue) -> bool:
+        """Give the key a new version, unless it was deleted since it was found."""
+        created_then = compare("create", found.key, "=", found.create_revision)
+        rewrite = put_request(found.key, ignore_value=True, ignore_lease=True)
+        return (await self.txn(txn_request([created_then], [rewrite]))).succeeded
 
     async def grant(self) -> int:
         """Return a new session lease. It is never renewed."""
@@ -104,29 +117,39 @@ class Queue:
         request = range_request(
             self.prefix,
             prefix=True,
-            limit=1,
+            limit=2,
             sort_order=rpc.RangeRequest.DESCEND,
             sort_target=rpc.RangeRequest.CREATE,
             keys_only=True,
         )
-        request.max_create_revision = place.revision - 1
+        request.max_create_revision = place.revision
         try:
             while True:
-                ahead = await self._calls.call(method.KV_RANGE, request)
-                if not ahead.kvs:
-                    return await self.check_still_there(place) if has_waited else place.header
+                found = await self._calls.call(method.KV_RANGE, request)
+                ahead = [kv for kv in found.kvs if kv.create_revision < place.revision]
+                if not ahead:
+                    break
                 has_waited = True
-                await self._wait_deleted(ahead.kvs[0].key, ahead.header.revision + 1)
+                await self._wait_deleted(ahead[0].key, found.header.revision + 1)
         except (asyncio.CancelledError, TimeoutError, EtcdError):
-            await self.leave_quietly(place)
+            await self.abandon(place)
             raise
-
-    async def check_still_there(self, place: Place) -> rpc.ResponseHeader | None:
-        """Read the place again and return the header; None if the key is gone, because its lease has expired."""
-        response = await self._calls.call(method.KV_RANGE, range_request(place.key))
-        if not response.kvs or response.kvs[0].create_revision != place.revision:
+        if [kv.key for kv in found.kvs] != [place.key]:
             return None
-        return response.header
+        return found.header if has_waited else place.header
+
+    async def abandon(self, place: Place) -> None:
+        """Delete the key of a call that stops waiting, unless another call may hold the lock with it."""
+        deletion = rpc.DeleteRangeRequest(key=place.key)
+        if place.is_adopted:
+            is_first = compare("create", self.prefix, ">", place.revision - 1)
+            is_first.range_end = range_request(self.prefix, prefix=True).range_end
+            created_then = compare("create", place.key, "=", place.revision)
+            request = txn_request([created_then], [txn_request([is_first], [], [deletion])])
+        else:
+            request = txn_request([compare("mod", place.key, "=", place.revision)], [deletion])
+        with suppress(EtcdError):
+            await self.txn(request)
 
     async def leave_quietly(self, place: Place) -> None:
         """Delete the key. If that fails now, it is deleted when its lease expires."""

@@ -15,6 +15,8 @@ A new leader alone proves nothing: it may still commit the entry. No clock is us
     the transport never sent it no log has it: retry at the next tick, also within T
     a connection broke          it may have arrived: no retry within T
     the client is gone          no retry; the same after the request's timeout
+    a lock's clean-up, alarms   no retry: no client waits for them, and a late one can undo what a client did since
+    auto-compaction, own URLs   retried: they mean the same at any later time
     v2 requests                 as all others
     a leader's own decisions    no retry (lease expiry, checkpoints, versions): the next leader decides anew
     membership changes          no retry: their quorum check counted a leader that may be dead now

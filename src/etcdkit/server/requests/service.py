@@ -183,7 +183,8 @@ class Service:
             memberID=self._member_id,
             alarm=alarm,  # type: ignore[arg-type]
         )
-        call_id, future = self._responses.own_future()
+        # Never retried: by then an operator may have freed space and disarmed the alarm.
+        call_id, future = self._responses.own_future(is_wanted=lambda: False)
 
         def over(_: asyncio.Future[Answer]) -> None:
             self._rising.discard(alarm)

@@ -10,6 +10,7 @@ import pytest
 from etcdkit.base.errors import UNKNOWN, EtcdError
 from etcdkit.embed.grpc_methods import GrpcApi
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.v3election_pb2 import CampaignRequest
 from etcdkit.pb.v3lock_pb2 import LockRequest, LockResponse, UnlockRequest
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.embed.running_server import running_server
@@ -55,5 +56,42 @@ def test_a_dead_lease_gets_no_lock(tmp_path: Path) -> None:
             with pytest.raises(EtcdError, match="mutex: session is expired") as caught:
                 await waiting
             assert caught.value.code == UNKNOWN
+
+    run(scenario())
+
+
+async def campaign(api, lease):
+    request = CampaignRequest(name=b"l", lease=lease, value=b"v").SerializeToString()
+    await api.local.unary(b"/v3electionpb.Election/Campaign", request, FakeCall())
+
+
+@pytest.mark.parametrize("enter", [lock, campaign])
+@pytest.mark.parametrize("is_held", [True, False])
+def test_late_clean_ups_delete_the_key_unless_it_holds_the_lock(tmp_path, enter, is_held):
+    """The first cancelled call has created the key, and the second has adopted it."""
+
+    async def scenario():
+        async with running_server(tmp_path) as (server, api):
+            await lease_call(api, b"LeaseGrant", rpc_pb2.LeaseGrantRequest(ID=2, TTL=3600))
+            holder = await lock(api, 0)
+            txn, late = api.methods[b"/etcdserverpb.KV/Txn"], []
+            handle = txn.handler
+            for count in (1, 2):
+                waiting = asyncio.ensure_future(enter(api, 2))
+                await until(lambda: server.watches.watcher_count == 1)
+                txn.handler = late.append
+                waiting.cancel()
+                await until(lambda count=count: len(late) == count and not server.watches.watcher_count)
+                txn.handler = handle
+            if is_held:
+                await api.local.unary(UNLOCK, UnlockRequest(key=holder.key).SerializeToString(), FakeCall())
+                await enter(api, 2)
+            for clean_up in late:
+                assert not api.dispatcher.is_wanted(api.dispatcher.take_call_id(clean_up))  # so it is never retried
+                handle(clean_up)
+                await clean_up.answer
+            request = rpc_pb2.RangeRequest(key=b"l/2").SerializeToString()
+            found = await api.local.unary(b"/etcdserverpb.KV/Range", request, FakeCall())
+            assert rpc_pb2.RangeResponse.FromString(found).count == is_held
 
     run(scenario())

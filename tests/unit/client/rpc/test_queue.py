@@ -29,8 +29,8 @@ def test_places_are_taken_in_order_and_given_up(tmp_path: Path) -> None:
             left = await queue.leave(first.key, first.revision)
             assert await turn == left
             assert (await queue.first()).kvs[0].value == b"value"
-            assert await queue.check_still_there(first) is None
-            assert await queue.check_still_there(second) is not None
+            assert await queue.wait_turn(first) is None
+            assert await queue.wait_turn(second) is not None
             await until(lambda: server.watches.watcher_count == 0)
 
     run(scenario())
@@ -45,8 +45,8 @@ def test_a_cancelled_waiter_leaves_no_key_and_no_watcher(tmp_path: Path) -> None
             await until(lambda: server.watches.watcher_count == 1)
             turn.cancel()
             await asyncio.wait({turn})
-            assert await queue.check_still_there(second) is None
-            assert await queue.check_still_there(first) is not None
+            assert (await queue.first()).count == 1
+            assert await queue.wait_turn(first) is not None
             assert server.watches.watcher_count == 0
 
     run(scenario())
