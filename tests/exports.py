@@ -20,8 +20,8 @@ def save_stream(job, path):
     return path
 
 
-def export_to_file(backend, path, on_decided=None):
-    with closing(backend.start_export(on_decided)) as job:
+def export_to_file(backend, path, on_decided=None, is_native=False):
+    with closing(backend.start_export(on_decided, is_native)) as job:
         while not job.poll():
             backend.poll(time.monotonic())
             time.sleep(0.001)
@@ -32,7 +32,8 @@ def export_to_file(backend, path, on_decided=None):
 class BytesDatabase:
     """A database for `send_snapshot`. It may announce more bytes than it has."""
 
-    def __init__(self, content, size=None):
+    def __init__(self, content, size=None, is_native=False):
+        self.is_native = is_native
         self.size = len(content) if size is None else size
         self._file = io.BytesIO(content + hashlib.sha256(content).digest())
 

@@ -101,7 +101,7 @@ class JobBackend(VirtualBackend):
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
 
-    def start_export(self, on_decided: Callable[[], None] | None = None) -> VirtualExport:
+    def start_export(self, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> VirtualExport:
         job = VirtualExport(self, on_decided, self._commit_seconds)
         self.add_job(job)
         return job

@@ -80,6 +80,9 @@ class VirtualPeers:
         else:
             finish(False)
 
+    def reads_native(self, member_id: int) -> bool:
+        return False  # simulated stores have no file format
+
     def active_since(self, member_id: int) -> float | None:
         """Return the loop time since which a member is connected; None if it is not."""
         since = self._active_since.get(member_id)

@@ -11,12 +11,15 @@ from etcdkit.storage.backend.jobs.runner import JobError
 
 
 class ExportStream:
-    """A bbolt file of `size` bytes, and then its SHA-256. Call `wait_begun` first, and `close` in any case."""
+    """A database file of `size` bytes, and then its SHA-256. Call `wait_begun` first, and `close` in any case."""
 
-    def __init__(self, backend: ServerBackend, on_decided: Callable[[], None] | None = None) -> None:
-        """Raise OSError, for example if no descriptor is free."""
+    def __init__(
+        self, backend: ServerBackend, on_decided: Callable[[], None] | None = None, is_native: bool = False
+    ) -> None:
+        """`is_native` asks for the store's own format instead of bbolt. Raise OSError."""
         self._backend = backend
-        self.job = backend.start_export(on_decided)
+        self.is_native = is_native and backend.has_checksums
+        self.job = backend.start_export(on_decided, self.is_native)
         self.size = 0
 
     async def wait_begun(self) -> None:

@@ -35,7 +35,9 @@ from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.mvcc.restore import Restored, read_store
 from etcdkit.storage.backend.bucket_store import Install, ServerBackend
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.bolt.import_bolt import build_version
+from etcdkit.storage.schema import buckets
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalBatch, WalSnapshot
 
@@ -117,7 +119,7 @@ class SnapshotInstaller:
     async def _build(self, path: Path, restore: Callable[[Restored | None], None]) -> Install:
         """Return the job once the new store version is built."""
         while True:
-            job = self._backend.start_install(path, build_version, read_store, restore)
+            job = self._backend.start_install(path, build_version, _read_verified, restore)
             try:
                 await wait_job(self._backend, job.is_built)
                 return job
@@ -142,6 +144,12 @@ class SnapshotInstaller:
             self._wal.release_lock_to(snapshot.index)
 
         return persist
+
+
+def _read_verified(reader: BackendReader) -> Restored:
+    """Read every record, so that a corrupt file is found while the old store is still current."""
+    reader.verify([bucket for bucket in buckets.ALL if bucket != buckets.KEY])
+    return read_store(reader)
 
 
 def encode_install(wal: Wal, write: Write, snapshot: Snapshot) -> list[WalBatch]:

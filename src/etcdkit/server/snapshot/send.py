@@ -1,6 +1,6 @@
 """Sends a snapshot of the whole state to a follower that is too far behind for the log.
 
-    raft's MsgSnap -> export (commit, child process) -> updated MsgSnap, bbolt stream -> network -> result to raft
+    raft's MsgSnap -> export (commit, child process) -> updated MsgSnap, database -> network -> result to raft
 
 The snapshot is newer than the one in raft's message: it has the state at the time of the export. Its index, term,
 configuration and v2 store are taken together, between two entries, and not before the replay of the log has ended. The
@@ -53,6 +53,9 @@ class SnapshotTransport(Protocol):
     def send_snapshot(
         self, message: Message, database: SnapshotDatabase, on_done: Callable[[bool], None] | None = None
     ) -> None: ...
+
+    def reads_native(self, member_id: int, /) -> bool:
+        """Return whether a member has announced that it reads our store's own format."""
 
     def active_since(self, member_id: int, /) -> float | None:
         """Return the time since which a member is connected; None if it is not."""
@@ -128,7 +131,6 @@ class SnapshotSender:
             await asyncio.sleep(pause)
         self.in_flight += 1
         try:
-            await self._replay.wait_ended()
             async with self._slots:
                 await self._send(message)
         finally:
@@ -143,7 +145,14 @@ class SnapshotSender:
             self._report_failure(message.to)
 
     async def _export(self, message: Message) -> ExportStream:
-        """Begin the export, and set the matching snapshot in `message`. The caller must close the result."""
+        return await self.export(message, is_native=self._transport.reads_native(message.to))
+
+    async def export(self, message: Message, *, is_native: bool) -> ExportStream:
+        """Begin an export, and set the matching snapshot in `message`. This works in any role.
+
+        The caller must close the result. Raise JobError or OSError.
+        """
+        await self._replay.wait_ended()
         moment: Moment | None = None
 
         def take_moment() -> None:
@@ -153,7 +162,7 @@ class SnapshotSender:
                 message.snapshot = self._describe_state()
                 moment = self._v2store.begin_save()
 
-        export = ExportStream(self._backend, take_moment)
+        export = ExportStream(self._backend, take_moment, is_native)
         try:
             await export.wait_begun()
             if moment is None:
@@ -183,6 +192,7 @@ class SnapshotSender:
             "from": format_id(message.from_),
             "to": format_id(message.to),
             "bytes": export.size,
+            "format": "native" if export.is_native else "bbolt",
             "snapshot-index": message.snapshot.index,
         }
         log_info(self._log, "sending merged snapshot", **fields)

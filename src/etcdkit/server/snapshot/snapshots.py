@@ -22,6 +22,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.replay import LogReplay
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.snapshot.create import SnapshotCreator
+from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.send import SnapshotSender
@@ -117,6 +118,10 @@ class Snapshots:
         if self._cut_index and not self.is_busy:  # not earlier, so that a follower that is just behind can catch up
             self._log_compactor.cut(self._cut_index, applied_index, conf_state)
             self._cut_index = 0
+
+    async def export(self, message: Message, *, is_native: bool) -> ExportStream:
+        """See `SnapshotSender.export`."""
+        return await self._sender.export(message, is_native=is_native)
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots."""

@@ -171,7 +171,7 @@ class Backend(Layers):
 
     def is_disk_busy(self) -> bool:
         """Return whether a whole store may be being copied or removed: then other syncs can take long."""
-        return self._jobs.holder is not None or self._cleanup.is_removing
+        return self._jobs.holder is not None or self._committer.journal is not None or self._cleanup.is_removing
 
     def has_work(self) -> bool:
         """Return whether poll() should be called again at once, not only at the next tick."""
@@ -221,18 +221,18 @@ class Backend(Layers):
 
     # -- background jobs
 
-    def start_export(self, on_decided: Callable[[], None] | None = None) -> ExportJob:
-        """Begin to stream the store as a bbolt file. The caller must close the job. Raise OSError.
+    def start_export(self, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> ExportJob:
+        """Begin to stream the store, as bbolt or in its own format. The caller must close the job. Raise OSError.
 
         Backend.poll advances the job. `on_decided` is called when the content is decided: everything up to that moment.
         """
-        job = ExportJob(self._committer, on_decided)
+        job = ExportJob(self._committer, on_decided, is_native)
         self._jobs.add(job)
         return job
 
     def start_defragment(self) -> DefragmentJob:
         """Begin to replace the store by a compact copy. poll() advances the job; the job's poll() tells the end."""
-        job = DefragmentJob(self._committer, self._store, self._worker, map_size=self._map_size)
+        job = DefragmentJob(self._committer, self._store, map_size=self._map_size)
         self._jobs.add(job)
         return job
 

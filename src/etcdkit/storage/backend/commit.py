@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, Tables
+from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
 from etcdkit.storage.backend.writer import BackendWriter
@@ -59,6 +60,7 @@ class Commit:
         buffer_bytes: int,
         buffer_items: int,
     ) -> None:
+        self.journal: Journal | None = None  # gets the changes, too; set it before the first `advance`
         self._version = version
         self._worker = worker
         self._tables = tables
@@ -120,10 +122,17 @@ class Commit:
             self._writer.finish()
             self._writer = None  # its cursor is freed on this thread
             self._stage = _COMMITTING
-            self._worker.submit(self._txn.commit)
+            self._worker.submit(self._commit)
             return
         run = self._runs[0]
         items = list(islice(run.items, self._slice_items))
         self._writer.write(run.bucket, items)
+        if self.journal is not None:
+            self.journal.add(run.bucket, items)
         if len(items) < self._slice_items:
             self._runs.pop(0)
+
+    def _commit(self) -> None:
+        self._txn.commit()
+        if self.journal is not None:
+            self.journal.flush()

@@ -15,6 +15,7 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.storage.backend.commit import Commit
+from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.jobs.runner import Job, Jobs
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
@@ -53,6 +54,7 @@ class Committer:
         self._commit: Commit | None = None
         self._commit_began = 0.0
         self._dirty_since: float | None = None
+        self.journal: Journal | None = None  # Set during a defragmentation.
         self.is_commit_asked = False
         self.is_map_waiting = False  # It must grow, and waits for the open views to end.
         # Seconds from freezing to durable, for metrics. If nothing takes them, the oldest are dropped.
@@ -113,6 +115,7 @@ class Committer:
         self.is_map_waiting = not self._layers.grow_map()
         self._commit_began = time.perf_counter()
         self._commit = self._layers.freeze(self._worker)
+        self._commit.journal = self.journal
         self._dirty_since, self.is_commit_asked = None, False
 
     def _end_commit(self) -> None:
@@ -133,6 +136,9 @@ class Committer:
     @property
     def term(self) -> int:
         return self._layers.term
+
+    def size_in_use_bytes(self) -> int:
+        return self._layers.size_in_use_bytes()
 
     def hold_commits(self, job: Job) -> bool:
         return self._jobs.hold(job)

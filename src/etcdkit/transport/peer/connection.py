@@ -1,4 +1,4 @@
-"""The server side of a peer's HTTP/1.1 connection: serves raft's four paths, passes all others on.
+"""The server side of a peer's HTTP/1.1 connection: serves raft's paths, passes all others on.
 
     request line --- /raft, /raft/snapshot, /raft/probing, /raft/stream/... --> a handler of `requests.py`
                  \\-- anything else -----------------------------------------> the HTTP server of the peer port
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 HEAD_BYTES_MAX: Final = 64 * 1024
 HEAD_SECONDS_MAX: Final = 10.0
 LINGER_SECONDS: Final = 0.5
-OWN_PATHS: Final = (b"/raft", b"/raft/snapshot", b"/raft/probing")
+OWN_PATHS: Final = (b"/raft", b"/raft/snapshot", b"/raft/snapshot/native", b"/raft/repair", b"/raft/probing")
 TEXT: Final = "text/plain; charset=utf-8"
 
 

@@ -204,6 +204,10 @@ class PeerNetwork:
         peer = self._peers.get(member_id)
         return "" if peer is None else peer.status.server_version
 
+    def reads_native(self, member_id: int) -> bool:
+        """Return whether a member has announced that it reads our store's own format."""
+        return self.world.reads_native.get(member_id, False)
+
     def is_active(self, member_id: int) -> bool:
         return self.active_since(member_id) is not None
 

@@ -18,12 +18,13 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
+from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.peer.connection import PeerConnection, RequestHead
 from etcdkit.transport.peer.frames import FRAME_BYTES_MAX, U64, FrameError, decode_message
 from etcdkit.transport.peer.message_filter import MessageRefusal, is_well_formed
 from etcdkit.transport.peer.receiver import SnapshotRefused
 from etcdkit.transport.peer.snapshot_file import SnapshotFile
-from etcdkit.transport.peer.snapshot_post import CHECKSUM_HEADER
+from etcdkit.transport.peer.snapshot_post import CHECKSUM_HEADER, NATIVE_HEADER
 from etcdkit.transport.peer.stream_writer import StreamWriter
 
 if TYPE_CHECKING:
@@ -118,6 +119,7 @@ class SnapshotUpload:
         self._sender = server.known(sender_of(request))
         self._length = int(request.headers.get("content-length", "0") or "0")
         self._checksum = request.headers.get(CHECKSUM_HEADER)  # None from upstream and from releases up to 0.3.0
+        self._format = request.headers.get(NATIVE_HEADER)  # None for bbolt
         self._envelope = bytearray()
         self._file: SnapshotFile | None = None  # Invariant: None until the message has been read and accepted.
         self._task: asyncio.Task[None] | None = None
@@ -178,6 +180,9 @@ class SnapshotUpload:
         if message.type != MSG_SNAP or not is_well_formed(message):
             self._refuse(400, "wrong raft message type")
             return False
+        if self._format is not None and (self._format != NATIVE_FORMAT or self._checksum is None):
+            self._refuse(415, f"this member reads snapshots as bbolt, or as {NATIVE_FORMAT} with checksums")
+            return False
         refusal = self._server.message_filter.check(message)
         if refusal is not None:
             self._close(ok=False)
@@ -194,6 +199,7 @@ class SnapshotUpload:
             rng=self._world.rng,
             on_room=self._connection.resume,
             has_digest=self._checksum is not None,
+            is_native=self._format is not None,
         )
         self._task = self._world.start(self._save(message, self._file, max(0, self._length - envelope_bytes)))
         # A done callback, because it also runs if the task is cancelled before it starts.

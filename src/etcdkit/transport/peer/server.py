@@ -15,6 +15,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
+from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.mux import ProtocolServer
 from etcdkit.transport.peer.client import USER_AGENT
 from etcdkit.transport.peer.connection import Handler, PeerConnection, RequestHead
@@ -29,7 +30,8 @@ from etcdkit.transport.peer.requests import (
     parse_id,
     sender_of,
 )
-from etcdkit.transport.peer.snapshot_post import SNAPSHOT_PATH
+from etcdkit.transport.peer.settings import FORMAT_HEADER
+from etcdkit.transport.peer.snapshot_post import NATIVE_SNAPSHOT_PATH, SNAPSHOT_PATH
 from etcdkit.transport.peer.stream_kind import STREAM_KINDS, StreamKind
 from etcdkit.transport.peer.versions import Incompatible, check_compatible, min_cluster_version, server_version
 
@@ -67,7 +69,7 @@ class PeerServer:
         if request.path == PROBE_PATH:
             connection.answer(200, format_answer(time.time()))
             return None
-        method = "POST" if request.path in (RAFT_PATH, SNAPSHOT_PATH) else "GET"
+        method = "POST" if request.path in (RAFT_PATH, SNAPSHOT_PATH, NATIVE_SNAPSHOT_PATH) else "GET"
         if request.method != method:
             connection.answer(405, "Method Not Allowed", headers=[("Allow", method)])
             return None
@@ -77,6 +79,7 @@ class PeerServer:
             connection.answer(412, incompatible)
             return None
         self.world.runs_etcdkit[self.known(sender_of(request))] = request.headers.get("user-agent") == USER_AGENT
+        self.world.reads_native[self.known(sender_of(request))] = request.headers.get(FORMAT_HEADER) == NATIVE_FORMAT
         if method == "GET":
             return self._begin_stream(request, connection)
         self._add_remote(request)

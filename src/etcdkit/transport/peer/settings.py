@@ -9,6 +9,9 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.version import MIN_CLUSTER_VERSION, VERSION
 
+# In every request: the format in which the sender reads snapshots, besides bbolt.
+FORMAT_HEADER: Final = "x-etcdkit-store-format"
+
 # etcd's rafthttp.ConnReadTimeout, `--raft-read-timeout`.
 READ_TIMEOUT_SECONDS: Final = 5.0
 WRITE_TIMEOUT_SECONDS: Final = 5.0

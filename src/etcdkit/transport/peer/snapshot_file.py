@@ -5,9 +5,10 @@
 
 Rules
   * Received bytes wait in memory up to a limit. Then the connection is not read until a thread has written them.
-  * A snapshot is refused if the disk has no room for the file and for the store that is built from it. Go's etcd does
-    not announce the size: then only the room for the file is checked here.
-  * A file that does not match its SHA-256 is refused. The digest stays in the file, for the installation.
+  * A snapshot is refused if the disk has no room for the file and, for bbolt, for the store that is built from it.
+    Upstream does not announce the size: then only the room for the file is checked here.
+  * A file that does not match its SHA-256 is refused. A bbolt file keeps the digest, for the installation. A native
+    file has checksums of its own, and becomes the store.
 
 Upstream: snap.Snapshotter.SaveDBFrom.
 """
@@ -17,6 +18,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+import hashlib
 import os
 import random
 from collections.abc import Callable
@@ -25,7 +27,7 @@ from typing import Final
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
-from etcdkit.base.file_digest import matches_digest
+from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 
@@ -38,8 +40,18 @@ class SnapshotFile:
     """Give it bytes with `feed`, then call `end` or `discard`. `on_room` is called when it takes bytes again."""
 
     def __init__(
-        self, directory: str, index: int, *, rng: random.Random, on_room: Callable[[], None], has_digest: bool = False
+        self,
+        directory: str,
+        index: int,
+        *,
+        rng: random.Random,
+        on_room: Callable[[], None],
+        has_digest: bool = False,
+        is_native: bool = False,
     ) -> None:
+        self._is_native = is_native
+        self._sha256 = hashlib.sha256()
+        self._tail = b""  # the last bytes so far, which are not hashed: at the end, they are the digest
         self._has_digest = has_digest
         self._directory = directory
         self._final_path = os.path.join(directory, f"{index:016x}.snap.db")
@@ -107,7 +119,8 @@ class SnapshotFile:
     # ---- these run on a thread
 
     def _open(self, expected_bytes: int) -> None:
-        check_room(self._directory, 2 * expected_bytes, reserve_bytes=reserve_for(expected_bytes))
+        copies = 1 if self._is_native else 2
+        check_room(self._directory, copies * expected_bytes, reserve_bytes=reserve_for(expected_bytes))
         for _ in range(_NAMES_TRIED_MAX):
             path = os.path.join(self._directory, f"tmp{self._rng.randrange(1 << 32)}")
             try:
@@ -124,14 +137,22 @@ class SnapshotFile:
         view = memoryview(data)
         while view:
             view = view[os.write(self._fd, view) :]
+        system.start_writeback(self._fd, self.size_bytes, len(data))
         self.size_bytes += len(data)
+        if self._has_digest:
+            unhashed = memoryview(self._tail + data)
+            self._sha256.update(unhashed[:-DIGEST_BYTES])
+            self._tail = bytes(unhashed[-DIGEST_BYTES:])
 
     def _finish(self) -> None:
+        if self._has_digest:
+            if self._tail != self._sha256.digest():
+                raise OSError("the received database does not match its SHA-256")
+            if self._is_native:
+                os.ftruncate(self._fd, self.size_bytes - DIGEST_BYTES)
         system.fsync(self._fd)
         os.close(self._fd)
         self._fd = -1
-        if self._has_digest and not matches_digest(self._path):
-            raise OSError("the received database does not match its SHA-256")
         is_copy = os.path.exists(self._final_path)  # of a file that raft may still need
         os.rename(self._path, self._final_path)
         self._path = "" if is_copy else self._final_path

@@ -5,6 +5,9 @@
 A peer that runs etcdkit also gets the CRC-32C of length and message in a header, and the file's SHA-256 after the file.
 Upstream would keep these bytes in its database, so it gets neither.
 
+A file in the store's own format goes to /raft/snapshot/native, with the format's name in a header. So if the peer was
+replaced by upstream or an older release after it announced that format, it refuses the file.
+
 The database is read in pieces, the next one when the peer has taken most of the last: memory use does not depend on
 its size. raft and the owner of the database get the result exactly once.
 
@@ -14,7 +17,7 @@ Upstream: rafthttp/snapshot_sender.go.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final, Protocol
 
 import google_crc32c
@@ -24,6 +27,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import Url
 from etcdkit.pb.raft_values import Message
+from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
 from etcdkit.transport.peer.client import (
     ANSWER_BODY_BYTES_MAX,
@@ -40,6 +44,8 @@ from etcdkit.transport.peer.urls import UrlPicker
 from etcdkit.transport.peer.world import World
 
 SNAPSHOT_PATH: Final = "/raft/snapshot"
+NATIVE_SNAPSHOT_PATH: Final = "/raft/snapshot/native"
+NATIVE_HEADER: Final = "x-etcdkit-snapshot-format"
 CHECKSUM_HEADER: Final = "x-etcdkit-message-crc32c"
 PIECE_BYTES: Final = 1 << 20
 # A receiver reads nothing while it syncs a large file, and answers only when all of it is on its disk.
@@ -52,9 +58,66 @@ class SnapshotDatabase(Protocol):
     """The `size` bytes of a database file and then their SHA-256, which can be read once."""
 
     size: int
+    is_native: bool  # the store's own format, not bbolt
 
     async def read(self, size: int, /) -> bytes:
         """Return the next `size` bytes. Raise OSError."""
+
+
+async def post_snapshot(
+    world: World,
+    url: Url,
+    path: str,
+    message: Message,
+    database: SnapshotDatabase,
+    *,
+    headers: Sequence[tuple[str, str]] = (),
+    is_checked: bool = True,
+) -> None:
+    """Post the message and the file; with `is_checked`, also their checksums. Raise PeerFailure or OSError."""
+    frame = encode_message_frame(message)
+    fields, size = [*headers, ("Content-Type", "application/octet-stream")], database.size
+    if is_checked:
+        fields.append((CHECKSUM_HEADER, str(google_crc32c.value(frame))))
+        size += DIGEST_BYTES
+    if database.is_native:
+        fields.append((NATIVE_HEADER, NATIVE_FORMAT))
+    fields.append(("Content-Length", str(len(frame) + size)))
+    connection = await dial(world, url)
+    try:
+        reader = IncomingAnswer(connection)
+        head = request_head(world, url, "POST", path, fields)
+        connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
+        world.counters.sent_bytes[message.to] += len(frame)
+        await _write_file(world, message.to, connection, reader, database, size)
+        check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), path, message.to)
+    finally:
+        connection.close()
+
+
+async def _write_file(
+    world: World,
+    member_id: int,
+    connection: ClientConnection,
+    reader: IncomingAnswer,
+    database: SnapshotDatabase,
+    size: int,
+) -> None:
+    """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
+    position = 0
+    while position < size and not reader.has_come:
+        await asyncio.sleep(0)  # one piece in a turn, even if the database and the peer are fast
+        piece = await database.read(min(PIECE_BYTES, size - position))
+        if reader.has_come:
+            return
+        connection.write(piece)
+        world.counters.sent_bytes[member_id] += len(piece)
+        position += len(piece)
+        try:
+            async with asyncio.timeout(PATIENCE_SECONDS):
+                await connection.wait_writable()
+        except TimeoutError:
+            raise PeerFailure("i/o timeout while writing the snapshot") from None
 
 
 class _Outcome:
@@ -119,41 +182,9 @@ class SnapshotPost:
 
     async def _post(self, url: Url, message: Message, database: SnapshotDatabase) -> None:
         """Post the message and the file. Raise PeerFailure or OSError."""
-        connection = await dial(self._world, url)
-        try:
-            frame = encode_message_frame(message)
-            headers, size = [("Content-Type", "application/octet-stream")], database.size
-            if self._world.runs_etcdkit.get(self._member_id):
-                headers.append((CHECKSUM_HEADER, str(google_crc32c.value(frame))))
-                size += DIGEST_BYTES
-            headers.append(("Content-Length", str(len(frame) + size)))
-            head = request_head(self._world, url, "POST", SNAPSHOT_PATH, headers)
-            reader = IncomingAnswer(connection)
-            connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
-            self._world.counters.sent_bytes[self._member_id] += len(frame)
-            await self._write_file(connection, reader, database, size)
-            check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), SNAPSHOT_PATH, self._member_id)
-        finally:
-            connection.close()
-
-    async def _write_file(
-        self, connection: ClientConnection, reader: IncomingAnswer, database: SnapshotDatabase, size: int
-    ) -> None:
-        """Write the file's bytes; stop early if the peer answers before the end, because that is a refusal."""
-        position = 0
-        while position < size and not reader.has_come:
-            await asyncio.sleep(0)  # one piece in a turn, even if the database and the peer are fast
-            piece = await database.read(min(PIECE_BYTES, size - position))
-            if reader.has_come:
-                return
-            connection.write(piece)
-            self._world.counters.sent_bytes[self._member_id] += len(piece)
-            position += len(piece)
-            try:
-                async with asyncio.timeout(PATIENCE_SECONDS):
-                    await connection.wait_writable()
-            except TimeoutError:
-                raise PeerFailure("i/o timeout while writing the snapshot") from None
+        path = NATIVE_SNAPSHOT_PATH if database.is_native else SNAPSHOT_PATH
+        is_checked = database.is_native or self._world.runs_etcdkit.get(self._member_id, False)
+        await post_snapshot(self._world, url, path, message, database, is_checked=is_checked)
 
     def _failed(self, url: Url, message: Message, error: Exception) -> None:
         log_warn(

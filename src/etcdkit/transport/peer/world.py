@@ -33,6 +33,7 @@ class World:
     tasks: TaskOwner
     snap_directory: str
     runs_etcdkit: dict[int, bool] = field(default_factory=dict)  # by member id, as its last request said
+    reads_native: dict[int, bool] = field(default_factory=dict)  # the same, for our store's own format
 
     @property
     def own_id(self) -> str:

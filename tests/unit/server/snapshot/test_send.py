@@ -41,6 +41,9 @@ class HeldNetwork(RecordingNetwork):
         self.done: list[Callable[[bool], None]] = []
         self.is_connected = True
 
+    def reads_native(self, member_id: int) -> bool:
+        return False
+
     def active_since(self, member_id: int) -> float | None:
         return 0.0 if self.is_connected else None
 
@@ -89,7 +92,7 @@ class Leader:
 
     def children(self) -> list[Any]:
         """Return the running processes of exports."""
-        started = [job._child for job in self.member.backend._jobs._jobs if job._child is not None]
+        started = [job._child.process for job in self.member.backend._jobs._jobs if job._child is not None]
         return [child for child in started if child.returncode is None]
 
 

@@ -19,7 +19,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
-from etcdkit.storage.backend.jobs.export_job import ExportJob
+from etcdkit.storage.backend.jobs.child_process import Child
 from tests.unit.event_loop import run
 from tests.unit.server.member_on_disk import MemberOnDisk, open_member
 
@@ -49,14 +49,7 @@ def test_a_snapshot_is_the_whole_file_and_its_hash(tmp_path: Path) -> None:
 
 
 def test_a_snapshot_whose_child_process_dies_fails_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    start = ExportJob._start_child
-
-    def start_and_kill(job: ExportJob, now: float) -> None:
-        start(job, now)
-        assert job._child is not None
-        os.kill(job._child.pid, signal.SIGKILL)
-
-    monkeypatch.setattr(ExportJob, "_start_child", start_and_kill)
+    monkeypatch.setattr(Child, "open_store", lambda child, *_: child.process.kill())
 
     async def scenario() -> None:
         async with open_leader(tmp_path) as (maintenance, member):
@@ -95,12 +88,12 @@ def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: s
             if ending == "client":
                 await responses.aclose()
             else:
-                job._child.kill()
+                job._child.process.kill()
                 with pytest.raises(EtcdError, match="^snapshot: export: .* status -9"):
                     async for _ in responses:
                         pass
 
-            assert job._child.returncode == -signal.SIGKILL
+            assert job._child.process.returncode == -signal.SIGKILL
 
     run(scenario())
 

@@ -1,159 +1,169 @@
-"""Defragmentation while the member serves requests: a compact copy becomes the next store version.
+"""Defragmentation while the member serves requests and commits: a compact copy becomes the next store version.
 
-    waiting -> committing -> verifying -> copying (worker) -> verifying the copy -> moving the pointer (worker) -> done
+    copy       a child process copies one commit. Later commits also go to a journal on disk.
+    catch up   the child replays the journal into the copy, in rounds, while the backlog shrinks
+    switch     commits are held: the last round, a comparison of the totals, and the copy becomes current
 
-During the copy, writes go into the live buffer and reads use the old version. Both versions hold the same committed
-content when the pointer moves, so after a crash at any moment one complete version is current.
+Both versions hold the same committed content at the switch, so after a crash at any moment one complete version is
+current. If the write buffer fills up during the last round, or the disk runs short, the job fails and commits go on.
 
-LMDB's copy trusts every page, so the store is verified before it. The copy is verified, too, because it replaces the
-store. Both run in slices on the loop thread (see commit.py).
+The child is defragment_child.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
+from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
+from etcdkit.storage.backend.jobs.child_process import Child
+from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
 
-# Large, because the thread has to wait for the interpreter lock after each read.
-READ_BYTES: Final = 8 * 1024 * 1024
-
-_WAITING: Final = 0
-_COMMITTING: Final = 1
-_COPYING: Final = 2
-_VERIFYING: Final = 3
-_POINTING: Final = 4
-_OVER: Final = 5
+# A backlog of this size is left to the last round.
+SMALL_BACKLOG_BYTES: Final = 256 * 1024
+# So is any backlog after this many rounds that did not shrink it by a tenth.
+STALLED_ROUNDS_MAX: Final = 3
 
 
 class DefragmentHost(Host, Protocol):
-    """The backend, with the method that only this job needs."""
+    """The backend, with what only this job needs."""
+
+    journal: Journal | None  # gets every commit; there is one defragmentation at a time
+
+    def size_in_use_bytes(self) -> int:
+        """Return the size of the store without its free pages."""
 
     def adopt_version(self, version: StoreVersion) -> None:
         """Switch to another store version with the same content; clean up the current one."""
 
 
-class DefragmentJob:
+class DefragmentJob(ChildJob):
     """One defragmentation. Backend.start_defragment creates it, Backend.poll advances it."""
 
-    def __init__(self, host: DefragmentHost, store: StoreFolder, worker: Worker, *, map_size: int) -> None:
-        self._host = host
+    _host: DefragmentHost
+    _thread: Worker  # its own, because the backend's is needed for commits
+
+    def __init__(self, host: DefragmentHost, store: StoreFolder, *, map_size: int) -> None:
+        super().__init__(host, "defragmentation")
         self._store = store
-        self._worker = worker
         self._map_size = map_size
-        self._stage = _WAITING
-        self._error: JobError | None = None
-        self._new: StoreVersion | None = None
-        self._verifying: Generator[bool, None, None] | None = None
+        self._journal: Journal | None = None
+        self._original: StoreVersion | None = None
+        self._unfinished: Path | None = None  # the copy, while it is certainly not current
 
     def poll(self) -> bool:
         """Return whether the new store version is in use. Raise JobError if the job failed."""
         if self._error is not None:
             raise self._error
-        return self._stage == _OVER
+        return self.is_over()
 
-    def step(self, now: float) -> None:
-        """Continue as far as possible without blocking."""
-        if self._stage == _WAITING:
-            if self._host.hold_commits(self) and self._host.commit_held(self):
-                self._stage = _COMMITTING
-        elif self._stage == _COMMITTING:
-            if not self._host.is_committing():
-                self._verifying = verify_version(self._host.version)
-                self._stage = _VERIFYING
-        elif self._stage == _VERIFYING:
-            self._verify_slice()
-        elif self._worker.is_done():
-            self._on_worker_done()
+    def _check(self) -> None:
+        super()._check()
+        if self._journal is not None and self._journal.error is not None:
+            raise self._journal.error
+        if self._original is not None and self._original is not self._host.version:
+            raise JobError("a snapshot from the leader has replaced the store")
 
-    def is_over(self) -> bool:
-        """Return whether the job has ended, by success or failure."""
-        return self._stage == _OVER
-
-    def needs_poll(self) -> bool:
-        """Return whether the next step can run at once."""
-        if self._stage == _WAITING:
-            return not self._host.is_committing() and self._host.may_hold(self)
-        if self._stage == _COMMITTING:
-            return not self._host.is_committing()
-        return self._stage == _VERIFYING or self._worker.is_done()
-
-    def cancel(self) -> None:
-        """Wait for the thread, then stop. The next open of the store removes an unfinished version."""
-        if self._stage in (_COPYING, _POINTING):
-            self._worker.wait()
-            try:
-                result = self._worker.take_result()
-            except StorageError:
-                result = None
-            new = self._new or result
-            if new is not None:
-                new.close()
-        elif self._stage == _VERIFYING:
-            assert self._verifying is not None
-            self._verifying.close()
-            if self._new is not None:
-                self._new.close()
-        self._end("defragmentation: cancelled")
-
-    def _verify_slice(self) -> None:
-        new = self._new
-        assert self._verifying is not None
+    def _run(self) -> Steps:
+        yield from self._wait(lambda: self._host.journal is None)
+        self._host.journal = self._journal = journal = Journal(self._host.version.path.parent)
+        self._thread = Worker()
         try:
-            if next(self._verifying, False):
-                return
-        except StorageError as error:  # if the original is damaged, the backend's next poll raises that
-            if new is not None:
-                new.close()
-                self._store.remove(new.path)
-            self._end(f"defragmentation: {error}")
-            return
-        if new is None:
-            self._worker.submit(_copy_of(self._store, self._host.version, self._map_size))
-            self._stage = _COPYING
-            return
-        self._worker.submit(
-            lambda: self._store.finish_version(new.path, origin="defragmentation", has_checksums=new.has_checksums)
-        )
-        self._stage = _POINTING
-
-    def _on_worker_done(self) -> None:
-        if self._stage == _COPYING:
             try:
-                self._new = new = self._worker.take_result()
-            except StorageError as error:
-                self._end(f"defragmentation: {error}")
-                return
-            self._verifying = verify_copy(self._host.version, new)
-            self._stage = _VERIFYING
-            return
-        assert self._new is not None
+                copy = yield from self._build(journal)
+            except (JobError, OSError, StorageError) as error:
+                self._release_commits()
+                yield from self._on_thread(self._clean_up)
+                raise JobError(str(error)) from error
+            yield from self._switch(copy)
+            self._release_commits()
+            yield from self._on_thread(self._clean_up)
+        finally:
+            self._host.journal = None
+            self._thread.close()
+            self._clean_up()  # has nothing left to do, unless the backend fails
+
+    def _build(self, journal: Journal) -> Steps:
+        """Return the open copy, which has all commits. Further ones are held."""
+        self._child = child = Child("etcdkit.storage.backend.jobs.defragment_child", journal.descriptor)
+        yield from self._open_store(child)
+        self._original = original = self._host.version
+        journal.start(reserve_for(self._host.size_in_use_bytes()))
+        self._release_commits()
+
+        self._unfinished = path = yield from self._on_thread(self._store.begin_version)
+        child.send(str(path))
+        yield from self._wait(child.poll)
+        child.reading = None
+        yield from self._wait(child.poll)
+        yield from self._catch_up(child, journal)
+
+        yield from self._hold_commits()
+        child.send(journal.size)
+        yield from self._wait_short_answer(child, "the copy did not catch up with the writes")
+        return (yield from self._on_thread(lambda: _open_copy(original, path, self._map_size)))
+
+    def _catch_up(self, child: Child, journal: Journal) -> Steps:
+        replayed = stalled_rounds = 0
+        while (backlog := journal.size - replayed) > SMALL_BACKLOG_BYTES and stalled_rounds < STALLED_ROUNDS_MAX:
+            replayed += backlog
+            child.send(replayed)
+            yield from self._wait(child.poll)
+            if journal.size - replayed > 0.9 * backlog:
+                stalled_rounds += 1
+
+    def _switch(self, copy: StoreVersion) -> Steps:
+        """After a failure it is unknown which version is current, so that poisons the backend."""
+
+        def finish() -> None:
+            self._store.finish_version(copy.path, origin="defragmentation", has_checksums=copy.has_checksums)
+
+        self._unfinished = None
         try:
-            self._worker.take_result()
-        except StorageError as error:
-            # It is unknown which store version the pointer names now: this is not only a failure of the job, it poisons
-            # the backend.
-            self._new.close()
-            self._end(f"defragmentation: {error}")
+            yield from self._on_thread(finish)
+        except StorageError:
+            copy.close()
             raise
-        self._host.adopt_version(self._new)
-        self._end(None)
+        self._host.adopt_version(copy)
 
-    def _end(self, failure: str | None) -> None:
-        if self._stage == _OVER:
-            return
-        self._stage = _OVER
-        if failure is not None:
-            self._error = JobError(failure)
-        self._host.release_commits(self)
+    def _on_thread(self, task: Callable[[], Any]) -> Steps:
+        """Return the result of `task`, even if the job is cancelled meanwhile. Raise StorageError."""
+        self._thread.submit(task)
+        while not self._thread.is_done():
+            yield
+        return self._thread.take_result()
+
+    def _clean_up(self) -> None:
+        if self._child is not None:
+            self._child.close()
+        if self._journal is not None:
+            self._journal.close()
+        if self._unfinished is not None:
+            self._store.remove(self._unfinished)
+            self._unfinished = None
+
+
+def _open_copy(original: StoreVersion, path: Path, map_size: int) -> StoreVersion:
+    """Raise StorageError unless the copy has the totals of the original's last commit."""
+    try:
+        with ExitStack() as on_failure:
+            copy = StoreVersion(path, map_size=map_size, has_checksums=original.has_checksums)
+            on_failure.callback(copy.close)
+            copy.expected_totals = original.expected_totals[:]
+            BackendReader(copy).close()
+            on_failure.pop_all()
+    except StoreDamaged as error:
+        raise StorageError(f"the copy differs from the store: {error.what}") from error
+    return copy
 
 
 def verify_version(version: StoreVersion) -> Generator[bool, None, None]:
@@ -169,26 +179,3 @@ def verify_copy(old: StoreVersion, new: StoreVersion) -> Generator[bool, None, N
         yield from verify_version(new)
     except StoreDamaged as error:
         raise StorageError(f"the records of {old.path} are intact, but their copy is not: {error.what}") from error
-
-
-def _copy_of(store: StoreFolder, old: StoreVersion, map_size: int) -> Callable[[], StoreVersion]:
-    """Return the task that copies `old` into a new store version and opens it."""
-
-    def copy() -> StoreVersion:
-        path = store.copy_version(old)
-        try:
-            _read_into_cache(path / "data.mdb")
-            return StoreVersion(path, map_size=map_size, has_checksums=old.has_checksums)
-        except (OSError, StorageError):
-            store.remove(path)
-            raise
-
-    return copy
-
-
-def _read_into_cache(file: Path) -> None:
-    """Read a whole file. LMDB writes its copy past the page cache, so the loop's next reads would wait for the disk."""
-    buffer = bytearray(READ_BYTES)
-    with file.open("rb", buffering=0) as opened:
-        while opened.readinto(buffer):
-            continue

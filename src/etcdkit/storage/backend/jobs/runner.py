@@ -1,9 +1,8 @@
 """Background jobs of the backend, such as export and defragmentation: Backend.poll runs them step by step.
 
 While a job needs the store on disk to stay unchanged, it holds commits back. Writes continue into the live buffer,
-until the backend reports that it is congested.
-
-    waiting for the commit in flight and for an entry boundary -> committing the buffer -> the job's own stages
+until the backend reports that it is congested. So a hold must be short (see child_job.py). Only the installation of a
+snapshot holds commits throughout: no entry is applied meanwhile.
 
 A failed job raises its error in its poll(). It does not poison the backend, unless the switch of store versions fails.
 """
@@ -49,6 +48,9 @@ class Host(Protocol):
 
     def is_committing(self) -> bool:
         """Return whether a commit is in flight."""
+
+    def is_congested(self) -> bool:
+        """Return whether apply has to pause."""
 
     def release_commits(self, job: Job) -> None:
         """Allow commits again."""

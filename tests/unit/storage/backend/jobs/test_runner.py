@@ -14,8 +14,9 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.hashing import HashJob
+from etcdkit.storage.backend.jobs import child_job
 from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
-from etcdkit.storage.backend.jobs.export_job import OPEN_SECONDS_MAX, ExportJob
+from etcdkit.storage.backend.jobs.export_job import ExportJob
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.bolt.reader import BoltReader
@@ -111,7 +112,7 @@ def test_a_killed_child_fails_the_export_only(backend: Backend) -> None:
     job = backend.start_export()
     while job._child is None:
         backend.poll(0.0)
-    os.kill(job._child.pid, signal.SIGKILL)
+    os.kill(job._child.process.pid, signal.SIGKILL)
     with pytest.raises(JobError, match="status -9"):
         drive(backend, job, writer)
     assert job.stream.recv(1) == b""
@@ -120,14 +121,16 @@ def test_a_killed_child_fails_the_export_only(backend: Backend) -> None:
     writer.check()
 
 
-def test_a_child_that_never_opens_is_given_up(backend: Backend) -> None:
+def test_a_child_that_never_starts_is_given_up(backend: Backend, monkeypatch: pytest.MonkeyPatch) -> None:
     Writer(backend).write()
     job = backend.start_export()
     while job._child is None:
         backend.poll(0.0)
-    os.kill(job._child.pid, signal.SIGSTOP)
-    backend.poll(OPEN_SECONDS_MAX + 1)
-    with pytest.raises(JobError, match="did not open the store"):
+    os.kill(job._child.process.pid, signal.SIGSTOP)
+    backend.flush()  # a child that is starting holds no commits
+    monkeypatch.setattr(child_job, "ANSWER_SECONDS_MAX", 0)
+    backend.poll(0.0)
+    with pytest.raises(JobError, match="did not start"):
         job.poll()
     job.close()
     backend.flush()
@@ -165,7 +168,7 @@ def test_closing_cancels_what_goes_on(tmp_path: Path) -> None:
     export, defragment = backend.start_export(), backend.start_defragment()
     while export._child is None:
         backend.poll(0.0)
-    child = export._child
+    child = export._child.process
     hashing = backend.start_hash()
     backend.close()
     assert child.returncode is not None
@@ -308,16 +311,17 @@ def test_a_job_that_waits_for_another_asks_for_no_poll(backend: Backend) -> None
     writer = Writer(backend)
     writer.write(10)
     first = backend.start_export()
-    while first._child is None:
+    while first.index is None:
         backend.poll(0.0)
-    os.kill(first._child.pid, signal.SIGSTOP)
+    os.kill(first._child.process.pid, signal.SIGSTOP)
     second = backend.start_export()
     third = backend.start_defragment()
-    for _ in range(3):
+    backend.poll(0.0)
+    while backend.is_committing():
         backend.poll(0.0)
 
     assert not backend.has_work()
-    os.kill(first._child.pid, signal.SIGCONT)
+    os.kill(first._child.process.pid, signal.SIGCONT)
     for job in (first, second, third):
         drive(backend, job, writer)
     first.close()

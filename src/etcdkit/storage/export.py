@@ -1,17 +1,10 @@
-"""Streams a store as a bbolt file, from a separate process, so that the member's event loop is not blocked.
+"""Streams a store as a bbolt file or as a compact copy. This is the child process of backend.jobs.export_job.
 
-    python -m etcdkit.storage.bolt.export GENERATION CONSISTENT_INDEX DESCRIPTOR TOTALS
+Its argument is the stream's descriptor. After the start (backend.jobs.child_process):
 
-TOTALS are those of the member's last commit, in hex; empty for a store without checksums.
-
-It opens LMDB read-only and prints to standard output, one line each:
-
-    opened <consistent index>        the read transaction has begun: the member may commit again
-    size <bytes>                     so many bytes will come on the stream, and then their SHA-256
-    done <bytes>                     everything is written
-
-An LMDB reader always gets the latest commit, so the member holds commits back until "opened". If the store has another
-index than expected, the export fails. The parent is backend.export_job.
+    parent   whether it wants the store's own format
+    child    a size      so many bytes will come on the stream, and then their SHA-256
+    child    "done"      everything is written
 
 The export needs no disk space of its own. But while its read transaction is open, LMDB reuses no pages, and the store
 grows with each commit. So a slow reader gets the rest from a spool file, if the disk has plenty of room. The file has
@@ -20,7 +13,6 @@ no name, so a crash leaves nothing. The export fails if the disk is nearly full 
 
 from __future__ import annotations
 
-import gc
 import hashlib
 import io
 import os
@@ -28,19 +20,18 @@ import select
 import sys
 import tempfile
 import time
-from contextlib import suppress
-from pathlib import Path
-from typing import IO, Any, Final
+from collections.abc import Callable
+from contextlib import closing, suppress
+from typing import IO, Any, BinaryIO, Final
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import RESERVE_BYTES, check_room
-from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.damage import StoreDamaged
-from etcdkit.storage.backend.jobs.export_job import EXIT_DAMAGED
+from etcdkit.storage.backend.compact_copy import CompactCopy
+from etcdkit.storage.backend.jobs.child_process import Parent, run_child
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter
-from etcdkit.storage.schema import buckets, meta
+from etcdkit.storage.schema import buckets
 
 # The member shares the cores with this process and has priority.
 NICENESS: Final = 5
@@ -123,42 +114,33 @@ def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     return writer.finish()
 
 
-def run(version_path: Path, expected_index: int, descriptor: int, totals: bytes) -> None:
-    """Export the store as the module's docstring says. Raise StorageError or OSError."""
-    version = StoreVersion(version_path, readonly=True, has_checksums=bool(totals))
-    version.expected_totals.append(totals)
-    reader = BackendReader(version)
-    index = meta.decode_u64(reader.get(buckets.META, meta.CONSISTENT_INDEX))
-    if index != expected_index:
-        raise StorageError(f"the store is at index {index}, the export expects {expected_index}")
-    print(f"opened {index}", flush=True)
-    counter = BoltWriter(None)
-    size = _write_buckets(reader, counter)
-    print(f"size {size}", flush=True)
-    stream = _HashedStream(descriptor, version, size)
-    with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
-        _write_buckets(reader, BoltWriter(file, metas=counter.metas))
+def run(reader: BackendReader, descriptor: int, is_native: bool, on_size: Callable[[int], None]) -> None:
+    """Write the file and its SHA-256, and close the reader. Raise StorageError, lmdb.Error or OSError."""
+
+    def send(size: int, write: Callable[[BinaryIO], object]) -> _HashedStream:
+        on_size(size)
+        stream = _HashedStream(descriptor, reader.version, size)
+        with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
+            write(file)
+        return stream
+
+    if is_native:
+        with closing(CompactCopy(reader)) as copy:
+            stream = send(copy.size, lambda file: file.writelines(copy))
+    else:
+        counter = BoltWriter(None)
+        size = _write_buckets(reader, counter)
+        stream = send(size, lambda file: _write_buckets(reader, BoltWriter(file, metas=counter.metas)))
     reader.close()
     stream.finish()
-    version.close()
-    print(f"done {size}", flush=True)
 
 
-def main(arguments: list[str]) -> int:
-    """Run the child process; return its exit status."""
+def export(parent: Parent, reader: BackendReader, descriptor: int) -> None:
     os.nice(NICENESS)
-    gc.disable()  # millions of pairs, and no cycles
-    version, index, descriptor, totals = arguments
-    try:
-        run(Path(version), int(index), int(descriptor), bytes.fromhex(totals))
-    except StoreDamaged as error:
-        print(error.what, file=sys.stderr)
-        return EXIT_DAMAGED
-    except (StorageError, OSError) as error:
-        print(error, file=sys.stderr)
-        return 1
-    return 0
+    run(reader, descriptor, parent.receive(), parent.answer)
+    reader.version.close()
+    parent.answer("done")
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(run_child(export))

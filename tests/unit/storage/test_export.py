@@ -10,15 +10,14 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from pathlib import Path
 
 import pytest
 
 from etcdkit.base.disk_space import RESERVE_BYTES
+from etcdkit.storage import export
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.reader import BackendReader
-from etcdkit.storage.bolt import export
 from etcdkit.storage.schema.buckets import KEY
 from tests.exports import export_to_file, save_stream
 from tests.patience import PATIENCE_SECONDS
@@ -27,31 +26,34 @@ from tests.small_disk import MIB, small_disk
 STORE_BYTES = 8 * MIB
 
 
-def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("is_native", [False, True])
+def test_a_stalled_client_gets_the_rest_from_a_file(tmp_path, monkeypatch, is_native):
     backend = Backend.open(tmp_path)
     backend.put(KEY, b"large", os.urandom(2 << 20))
     backend.end_entry(1, 1)
-    content = export_to_file(backend, tmp_path / "db").read_bytes()
-    backend.close()
+    content = export_to_file(backend, tmp_path / "db", is_native=is_native).read_bytes()
     closed = threading.Event()
     monkeypatch.setattr(BackendReader, "close", lambda reader: (reader.txn.abort(), closed.set()))  # type: ignore[func-returns-value]
     monkeypatch.setattr(export, "STREAM_SECONDS_MAX", 0.05)
 
     near, far = os.pipe()
     with ThreadPoolExecutor() as pool, open(near, "rb") as stream:
-        exported = pool.submit(export.run, backend.version.path, 1, far, *backend.version.expected_totals)
+        exported = pool.submit(export.run, BackendReader(backend.version), far, is_native, print)
         assert closed.wait(PATIENCE_SECONDS)
-        assert stream.read(len(content) + 32) == content + hashlib.sha256(content).digest()
+        received = stream.read(len(content))
+        assert stream.read(32) == hashlib.sha256(received).digest()
+        assert received == content or (is_native and backend.get(KEY, b"large") in received)  # unused bytes may differ
         exported.result()
     os.close(far)
+    backend.close()
 
 
 def start_slow_export(backend, monkeypatch):
     """Return a job that has begun. Its child takes the reader for a slow one at once."""
     popen = subprocess.Popen
-    program = "import sys, etcdkit.storage.bolt.export as e; e.STREAM_SECONDS_MAX = 0; sys.exit(e.main(sys.argv[1:]))"
+    program = "import sys, etcdkit.storage.export as e; e.STREAM_SECONDS_MAX = 0; sys.exit(e.run_child(e.export))"
     with monkeypatch.context() as patch:
-        patch.setattr(subprocess, "Popen", lambda words, **more: popen([words[0], "-c", program, *words[-4:]], **more))
+        patch.setattr(subprocess, "Popen", lambda words, **more: popen([words[0], "-c", program, words[-1]], **more))
         job = backend.start_export()
         while not job.poll():
             backend.poll(time.monotonic())

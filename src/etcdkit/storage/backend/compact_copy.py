@@ -1,0 +1,150 @@
+"""A compact copy of the store: its LMDB file without the free pages. Defragmentation and native snapshots use it.
+
+LMDB copies pages without checking them, so a copy would carry corruption along. Three checks prevent that:
+
+    records     match their checksums
+    lookups     find every key. A scan does not read the keys of branch pages, so it cannot show that one is wrong.
+    page heads  name the page's free space correctly. Only the next write to that page would rely on it.
+"""
+
+from __future__ import annotations
+
+import os
+import struct
+from collections.abc import Generator, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from etcdkit.base import system
+from etcdkit.base.disk_space import check_room, reserve_for
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
+from etcdkit.storage.backend.pages.page_file import BRANCH, HEADER_BYTES, LEAF, OVERFLOW
+from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.store_version import StoreVersion
+
+# A multiple of every page size, and at least the two meta pages.
+PIECE_BYTES: Final = 256 * 1024
+# A sync of the WAL may have to wait for all that the copy has written and not synced.
+SYNC_BYTES: Final = 16 * 1024 * 1024
+
+_LAST_PAGE_OFFSET: Final = 136  # in a meta page
+_PAGE_HEAD: Final = struct.Struct("<10xHHH")
+_KIND_FLAGS: Final = 0x7F  # with the flag "dirty", which no page on disk has
+
+
+def data_file(version_path: Path) -> Path:
+    return version_path / "data.mdb"
+
+
+def verify_store(reader: BackendReader) -> None:
+    """Check records and lookups. Raise StoreDamaged."""
+    reader.verify()
+    version, txn = reader.version, reader.txn
+    databases = [*version.dbs, version.checksums_db] if version.has_checksums else version.dbs
+    try:
+        for db in databases:
+            with txn.cursor(db) as cursor:
+                found = sum(txn.get(key, None, db) is not None for key in cursor.iternext(True, False))
+            expected = txn.stat(db)["entries"]
+            if found != expected:
+                raise version.damaged(f"lookups find {found} of {expected} records")
+    except LMDB_DAMAGE as error:
+        raise version.damaged(str(error)) from error
+
+
+class CompactCopy:
+    """The `size` bytes of a copy of what `reader` sees. Iterate once, and close it before the reader.
+
+    Both steps raise StoreDamaged, lmdb.Error or OSError. The copy is good only if the iteration ends without an error.
+    """
+
+    def __init__(self, reader: BackendReader) -> None:
+        verify_store(reader)
+        self._version = reader.version
+        self._page_bytes = int(self._version.env.stat()["psize"])
+        self._pieces = _read_pieces(reader)
+        self._first = next(self._pieces)
+        (last_page,) = struct.unpack_from("<Q", self._first, self._page_bytes + _LAST_PAGE_OFFSET)
+        self.size: int = (last_page + 1) * self._page_bytes
+        if self.size > self._version.file_bytes():
+            self.close()
+            raise self._version.damaged("it has more free pages than pages")
+
+    def __iter__(self) -> Iterator[bytes]:
+        piece, remaining = self._first, self.size
+        head = 2 * self._page_bytes
+        while piece:
+            following = next(self._pieces, b"")  # LMDB reports a failure last
+            remaining -= len(piece)
+            if remaining < len(following) or (remaining and not following):
+                raise self._version.damaged("its used and free pages do not add up")
+            while head < len(piece):
+                head += self._check_page(piece, head) * self._page_bytes
+            head -= len(piece)
+            yield piece
+            piece = following
+
+    def close(self) -> None:
+        self._pieces.close()
+
+    def _check_page(self, piece: bytes, start: int) -> int:
+        """Check the head at `start`, and return the number of pages that it belongs to."""
+        flags, lower, upper = _PAGE_HEAD.unpack_from(piece, start)
+        kind = flags & _KIND_FLAGS
+        if kind == OVERFLOW and (lower or upper):
+            return int(lower | upper << 16)
+        if kind in (BRANCH, LEAF) and HEADER_BYTES <= lower <= upper <= self._page_bytes and lower % 2 == 0:
+            node_offsets = memoryview(piece)[start + HEADER_BYTES : start + lower].cast("H")
+            if upper == min(node_offsets, default=self._page_bytes):
+                return 1
+        raise self._version.damaged("the head of a page is not valid")
+
+
+def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
+    """Yield what LMDB writes. It can write only to a descriptor, and blocks meanwhile."""
+    read_end, write_end = os.pipe()
+
+    def write() -> None:
+        try:
+            reader.version.env.copyfd(write_end, compact=True, txn=reader.txn)
+        except LMDB_DAMAGE as error:
+            raise reader.version.damaged(str(error)) from error
+        finally:
+            os.close(write_end)
+
+    # The pipe is closed first, which ends an unfinished copy.
+    with ThreadPoolExecutor(1) as thread, open(read_end, "rb") as pipe:
+        written = thread.submit(write)
+        while piece := pipe.read(PIECE_BYTES):
+            yield piece
+        written.result()
+
+
+def write_copy(reader: BackendReader, version_path: Path) -> None:
+    """Write a synced copy as the file of a new store version. Raise StoreDamaged, lmdb.Error or OSError."""
+    directory = version_path.parent
+    size = reader.version.used_bytes(reader.txn)
+    check_room(directory, size, reserve_bytes=reserve_for(size))
+    descriptor = os.open(data_file(version_path), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    with open(descriptor, "wb") as file, closing(CompactCopy(reader)) as copy:
+        for piece in copy:
+            # The member goes on writing to the same disk.
+            check_room(directory, copy.size - file.tell(), reserve_bytes=reserve_for(size))
+            file.write(piece)
+            if file.tell() % SYNC_BYTES == 0 or file.tell() == copy.size:
+                file.flush()
+                system.fdatasync(descriptor)
+
+
+def verify_copy(original: StoreVersion, version_path: Path) -> None:
+    """Raise StorageError unless the copy has the records of `original`. That is never StoreDamaged."""
+    try:
+        copy = StoreVersion(version_path, readonly=True, is_shared=False, has_checksums=original.has_checksums)
+        copy.expected_totals = original.expected_totals[:]
+        with closing(copy), closing(BackendReader(copy)) as reader:
+            verify_store(reader)
+    except StoreDamaged as error:
+        raise StorageError(f"the records of {original.path} are intact, but their copy is not: {error.what}") from error

@@ -1,0 +1,89 @@
+"""The journal of a defragmentation: the changes that are committed to the store while it is being copied.
+
+    frame   length, u32 | CRC-32C, u32 | the arguments of one call of `BackendWriter.write`, marshalled
+
+The same calls give the copy the same checksum blocks, so equal totals prove that no change was lost. The file has no
+name and is never synced: after a crash, the copy is dropped, too.
+"""
+
+from __future__ import annotations
+
+import marshal
+import os
+import struct
+import tempfile
+import threading
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import google_crc32c
+
+from etcdkit.base.disk_space import check_room
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.schema.buckets import Bucket
+
+_HEAD: Final = struct.Struct("<II")
+# A change is written to the store, to the journal and to the copy.
+_WRITES_PER_CHANGE: Final = 3
+
+
+class Journal:
+    """The writing side. A failure is kept in `error`: it ends the defragmentation, never a commit."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._file = tempfile.TemporaryFile(dir=directory)
+        self._lock = threading.Lock()  # `flush` and `close` run on different threads
+        self._frames = bytearray()
+        self._reserve_bytes = 0
+        self._is_recording = False
+        self.descriptor = self._file.fileno()
+        self.size = 0  # Invariant: the end of a commit.
+        self.error: OSError | None = None
+
+    def start(self, reserve_bytes: int) -> None:
+        """Record all later commits, while the disk has `reserve_bytes` left. No commit may be in flight."""
+        self._reserve_bytes = reserve_bytes
+        self._is_recording = True
+
+    def add(self, bucket: Bucket, changes: list[Any]) -> None:
+        """Take a part of the commit in flight, without blocking."""
+        if self._is_recording:
+            content = marshal.dumps((bucket, changes))
+            self._frames += _HEAD.pack(len(content), google_crc32c.value(content))
+            self._frames += content
+
+    def flush(self) -> None:
+        """Write the parts of one commit. Blocks."""
+        frames, self._frames = self._frames, bytearray()
+        with self._lock:
+            if not self._is_recording:
+                return
+            try:
+                check_room(self._directory, _WRITES_PER_CHANGE * len(frames), reserve_bytes=self._reserve_bytes)
+                self._file.write(frames)
+                self._file.flush()
+                self.size += len(frames)
+            except OSError as error:
+                self.error, self._is_recording = error, False
+
+    def close(self) -> None:
+        """Free the file. Blocks."""
+        with self._lock:
+            self._is_recording = False
+        with suppress(OSError):  # the rest of a failed write fails again
+            self._file.close()
+
+
+def read_journal(descriptor: int, start: int, end: int) -> Iterator[tuple[Bucket, list[Any], int]]:
+    """Yield the bucket, the changes and the end of each frame between two offsets. Raise StorageError or OSError."""
+    while start < end:
+        size, checksum = _HEAD.unpack(os.pread(descriptor, _HEAD.size, start))
+        content = os.pread(descriptor, min(size, end - start), start + _HEAD.size)
+        if not content or google_crc32c.value(content) != checksum:
+            raise StorageError(f"the journal does not match its checksum at offset {start}")
+        start += _HEAD.size + size
+        bucket, changes = marshal.loads(content)
+        yield bucket, changes, start
