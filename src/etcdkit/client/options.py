@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.go_text import TRUE_TEXTS
+from etcdkit.client.errors import NotSent
+from etcdkit.client.log import logger
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.transport.grpc.keepalive import Keepalive
@@ -46,6 +48,7 @@ class Options:
     is_insecure: bool
     space: Space
     timeout: float | None
+    server_name: str = ""  # that the certificates must have; empty for the host of each endpoint
 
     def connect(
         self, make: Callable[..., RpcClients], endpoints: tuple[str, ...] = (), login: object = None
@@ -56,6 +59,7 @@ class Options:
             dial_timeout=DIAL_SECONDS,
             command_timeout=self.timeout,
             ssl_context=self.ssl_context,
+            server_name=self.server_name,
             keepalive=Keepalive(PING_SECONDS, PING_ANSWER_SECONDS),
             user=self.user,
             password=self.password,
@@ -76,6 +80,9 @@ def make_options(
     timeout: float | None,
     key_password: Text | None = None,
     ssl_context: ssl.SSLContext | None = None,
+    discovery_srv: str = "",
+    discovery_srv_name: str = "",
+    insecure_discovery: bool = True,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
     """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
@@ -83,6 +90,11 @@ def make_options(
         raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(ssl_context).__name__}")
     if ssl_context is not None and (ca or cert or key or key_password):
         raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
+    if discovery_srv:
+        endpoints = _discover(discovery_srv, discovery_srv_name, endpoints, timeout, is_insecure=insecure_discovery)
+    elif discovery_srv_name:
+        raise ValueError("discovery_srv_name needs discovery_srv")
+    server_name = "" if insecure_discovery else discovery_srv
     is_insecure = False
     if endpoints is None:
 
@@ -101,10 +113,11 @@ def make_options(
     if not secret:
         name, _, secret = name.partition(b":")
     context = ssl_context
-    if ca or cert or is_insecure:
+    if context is None and (ca or cert or is_insecure or server_name):
         context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
     if key and not cert and not all(Endpoint(each).uses_tls(context is not None) for each in endpoints if each):
-        warnings.warn("key is given without cert: it is ignored, and the connection has no TLS", stacklevel=3)
+        risk = ", so the password is sent unencrypted" if name and secret else ""
+        warnings.warn(f"key is given without cert: it is ignored, and the connection has no TLS{risk}", stacklevel=3)
     return Options(
         endpoints=tuple(endpoint for endpoint in endpoints if endpoint),
         user=name,
@@ -117,7 +130,26 @@ def make_options(
         is_insecure=is_insecure,
         space=Space(namespace),
         timeout=timeout,
+        server_name=server_name,
     )
+
+
+def _discover(
+    domain: str, service_name: str, fallback: str | Sequence[str] | None, timeout: float | None, *, is_insecure: bool
+) -> str | Sequence[str]:
+    """Return the endpoints that DNS lists; as in etcdctl, `fallback` if all of them are ignored. Raise NotSent."""
+    from etcdkit.client.discovery import find_urls  # it loads asyncio
+    from etcdkit.transport.srv import LookupFailed
+
+    try:
+        found = find_urls(domain, service_name, is_insecure=is_insecure, warn=logger().warning, timeout=timeout)
+    except ModuleNotFoundError as error:
+        raise ImportError("discovery_srv needs the library dnspython: pip install dnspython") from error
+    except LookupFailed as error:
+        raise NotSent(str(error)) from None
+    if not (endpoints := found or fallback):
+        raise NotSent(f"the SRV records of {domain} list no endpoint with TLS, and insecure_discovery is False")
+    return endpoints
 
 
 def make_ssl_context(

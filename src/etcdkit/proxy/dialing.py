@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
 from etcdkit.base import system
-from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.transport.dial.reasons import dial_text
 from etcdkit.transport.host_names import connect_tcp
+from etcdkit.transport.srv import SrvTarget
 from etcdkit.transport.tls import Credentials, TlsClient, TlsSettings
 from etcdkit.transport.tls.client import HandshakeFailed
 

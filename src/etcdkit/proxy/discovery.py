@@ -1,12 +1,9 @@
-"""Finds the client endpoints of a cluster in DNS, for the gateway, the gRPC proxy and etcdctl.
-
-    _etcd-client-ssl._tcp.<domain>    https            --discovery-srv-name=x asks for _etcd-client-ssl-x and
-    _etcd-client._tcp.<domain>        http             _etcd-client-x
+"""Chooses among the client endpoints in DNS, for the gateway and the gRPC proxy.
 
 Without --insecure-discovery a proxy uses only https endpoints that can be reached; with a CA file their certificate
 must be one for the domain, too (etcd only connects).
 
-Upstream: client/pkg/srv.GetClient, etcdmain.discoverEndpoints, transport.ValidateSecureEndpoints.
+Upstream: etcdmain.discoverEndpoints, transport.ValidateSecureEndpoints.
 """
 
 from __future__ import annotations
@@ -17,9 +14,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
+from etcdkit.client.discovery import Discovered, look_up
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, probe
+from etcdkit.transport.srv import Dns, LookupFailed
 from etcdkit.transport.tls.credentials import TlsFilesError
 
 # Upstream's limit for each endpoint that is tried.
@@ -36,20 +34,6 @@ class SrvSettings:
     trusted_ca_file: str = ""
 
 
-class Discovered:
-    """One client endpoint that DNS lists."""
-
-    __slots__ = ("scheme", "target")
-
-    def __init__(self, scheme: str, target: SrvTarget) -> None:
-        self.scheme = scheme
-        self.target = target
-
-    @property
-    def url(self) -> str:
-        return f"{self.scheme}://{self.target.address}"
-
-
 async def discover_endpoints(settings: SrvSettings, log: logging.Logger, dns: Dns | None = None) -> list[Discovered]:
     """Return the endpoints that may be used; none if no domain is given. Raise StartError if DNS lists none."""
     if not settings.domain:
@@ -64,23 +48,6 @@ async def discover_endpoints(settings: SrvSettings, log: logging.Logger, dns: Dn
         return found
     log_info(log, "validating discovered SRV endpoints", srv_server=settings.domain, endpoints=urls)
     return await _validate(settings, found, log)
-
-
-async def look_up(domain: str, service_name: str, dns: Dns) -> list[Discovered]:
-    """Return all endpoints, those with TLS first. Raise LookupFailed if there are no records of either kind."""
-    suffix = f"-{service_name}" if service_name else ""
-    found: list[Discovered] = []
-    faults: list[LookupFailed] = []
-    for scheme, service in (("https", "etcd-client-ssl"), ("http", "etcd-client")):
-        try:
-            targets = await dns.find_targets(f"_{service}{suffix}._tcp.{domain}")
-        except LookupFailed as error:
-            faults.append(error)
-        else:
-            found += [Discovered(scheme, target) for target in targets]
-    if len(faults) == 2:
-        raise LookupFailed(f"dns lookup errors: {faults[0]} and {faults[1]}")
-    return found
 
 
 async def _validate(settings: SrvSettings, found: list[Discovered], log: logging.Logger) -> list[Discovered]:

@@ -34,6 +34,8 @@ def locked(tmp_path):
 def test_a_key_without_a_certificate_warns_that_there_is_no_tls(locked):
     with pytest.warns(UserWarning, match="key is given without cert"):
         Client("unix:none", key=str(locked.key))
+    with pytest.warns(UserWarning, match="the password is sent unencrypted"):
+        Client("unix:none", key=str(locked.key), user="app:secret")
 
 
 def test_the_password_of_a_key_is_given(locked):

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.proxy.dialing import CertificateCheck, DialFailed, dial, probe
 from etcdkit.transport.dial.reasons import dial_text
+from etcdkit.transport.srv import SrvTarget
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port

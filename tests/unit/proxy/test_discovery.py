@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, SrvTarget
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.discovery import SrvSettings, discover_endpoints
+from etcdkit.transport.srv import Dns, LookupFailed, SrvTarget
 from tests.log_output import logger_to
 from tests.reference import free_port
 from tests.unit.proxy.behind import server

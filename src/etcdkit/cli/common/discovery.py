@@ -5,20 +5,14 @@ Upstream: endpointsFromFlagValue, getDiscoveredEndpoints.
 
 from __future__ import annotations
 
-import asyncio
 import sys
+from functools import partial
 
-from etcdkit.base.go_text import quote_text
-from etcdkit.embed.discovery.dns import Dns
-from etcdkit.proxy.discovery import look_up
+from etcdkit.client.discovery import find_urls
+from etcdkit.transport.srv import Dns
 
 
 def find_endpoints(domain: str, service_name: str, *, is_insecure: bool, dns: Dns | None = None) -> list[str]:
-    """Return the URLs that DNS lists, those with TLS first; only those unless `is_insecure`. Raise LookupFailed."""
-    urls = [each.url for each in asyncio.run(look_up(domain, service_name, dns or Dns()))]
-    if is_insecure:
-        return urls
-    for url in urls:
-        if url.startswith("http://"):
-            print(f"ignoring discovered insecure endpoint {quote_text(url)}", file=sys.stderr, flush=True)
-    return [url for url in urls if url.startswith("https://")]
+    """Return the URLs to use, and name the ignored ones on standard error. Raise LookupFailed."""
+    warn = partial(print, file=sys.stderr, flush=True)
+    return find_urls(domain, service_name, is_insecure=is_insecure, warn=warn, dns=dns)

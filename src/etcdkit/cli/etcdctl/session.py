@@ -224,7 +224,7 @@ class Session(CommandSession):
         if not domain:
             return []
         from etcdkit.cli.common.discovery import find_endpoints
-        from etcdkit.embed.discovery.dns import LookupFailed
+        from etcdkit.transport.srv import LookupFailed
 
         is_insecure = self.flags.boolean("insecure-discovery")
         try:

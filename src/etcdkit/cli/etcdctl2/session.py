@@ -163,7 +163,7 @@ class V2Session:
         if not domain:
             return []
         from etcdkit.cli.common.discovery import find_endpoints
-        from etcdkit.embed.discovery.dns import LookupFailed
+        from etcdkit.transport.srv import LookupFailed
 
         is_insecure = self._is_insecure_discovery()
         try:

@@ -69,6 +69,9 @@ class Client:
         ssl_context: ssl.SSLContext | None = None,
         namespace: Text = "",
         timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
+        discovery_srv: str = "",
+        discovery_srv_name: str = "",
+        insecure_discovery: bool = True,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
@@ -78,6 +81,9 @@ class Client:
 
         `namespace` is put before all keys, and is not shown. `timeout`: seconds for each request with all its
         repetitions; None: no limit. A call's own `timeout=` replaces it.
+
+        `discovery_srv`, `discovery_srv_name`, `insecure_discovery`: as etcdctl's flags. The domain's SRV records are
+        read once, now. That blocks for at most `timeout`, and raises NotSent if it fails.
         """
         options = make_options(
             endpoints,
@@ -90,6 +96,9 @@ class Client:
             ssl_context=ssl_context,
             namespace=namespace,
             timeout=timeout,
+            discovery_srv=discovery_srv,
+            discovery_srv_name=discovery_srv_name,
+            insecure_discovery=insecure_discovery,
         )
         self.options = options
         self.space = options.space

@@ -16,7 +16,7 @@ import random
 from collections.abc import Sequence
 from typing import Final
 
-from etcdkit.embed.discovery.dns import SrvTarget
+from etcdkit.transport.srv import SrvTarget
 
 # Beside weighted endpoints, one connection in so many goes to an endpoint with weight 0, on average.
 UNWEIGHTED_SHARE: Final = 100

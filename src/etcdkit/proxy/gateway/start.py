@@ -15,7 +15,6 @@ from typing import Final
 
 from etcdkit.base.log import log_info
 from etcdkit.base.urls import UrlError, parse_url, split_host_port
-from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.embed.sd_notify import notify_ready
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.proxy.dialing import CertificateCheck
@@ -24,6 +23,7 @@ from etcdkit.proxy.gateway.gateway import TcpGateway
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.transport.host_names import resolve
 from etcdkit.transport.listener import PORT_MAX, Listener
+from etcdkit.transport.srv import SrvTarget
 from etcdkit.transport.tls.credentials import TlsFilesError
 
 # The meaning of --retry-delay=0.

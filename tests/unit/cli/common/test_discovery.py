@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdkit.cli.common.discovery import find_endpoints
-from etcdkit.embed.discovery.dns import LookupFailed, SrvTarget
+from etcdkit.transport.srv import LookupFailed, SrvTarget
 from tests.unit.proxy.test_discovery import Records
 
 DNS = Records(

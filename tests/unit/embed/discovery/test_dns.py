@@ -14,9 +14,10 @@ import dns.name
 import pytest
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import Dns, LookupFailed, find_cluster_in_dns, read_resolver
+from etcdkit.embed.discovery.dns import find_cluster_in_dns
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.transport.srv import Dns, LookupFailed, read_resolver
 from tests.name_server import NameServer
 
 DOMAIN = "example.test"

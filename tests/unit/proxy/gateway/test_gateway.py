@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from etcdkit.base.log import silent_logger
-from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.proxy.gateway.gateway import TcpGateway
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
 from etcdkit.transport.listener import Listener
+from etcdkit.transport.srv import SrvTarget
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
 from tests.unit.proxy.behind import ask_name, server

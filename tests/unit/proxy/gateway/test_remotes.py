@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 from collections import Counter
 
-from etcdkit.embed.discovery.dns import SrvTarget
 from etcdkit.proxy.gateway.remotes import GatewayEndpoint, Remotes
+from etcdkit.transport.srv import SrvTarget
 
 
 def pick(*targets: tuple[str, int, int], times: int, inactive: str = "") -> Counter[str]:
