@@ -16,6 +16,7 @@ from etcdkit.state.request.proposal import PUT, InternalEncoder
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import reference_binary
 from tests.reference_cluster import start_reference_cluster
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -130,3 +131,19 @@ def test_logins_locks_and_leases_outlive_a_leader_that_hangs(tmp_path):
                 lock = pool.submit(cluster.ctl, "lock", "name", "echo", "held", at=follower)
                 assert client.lease.time_to_live(lease).grantedTTL == 600
                 assert lock.result().strip() == "held"
+
+
+@pytest.mark.parametrize("fault", ["killed", "removed"])
+def test_an_upstream_leader_keeps_its_election_timeout(tmp_path, fault):
+    """It could be alive behind a stopped proxy, and renew leases."""
+    binaries = [reference_binary("etcd"), ours_binary("etcd"), ours_binary("etcd")]
+    own_flags = [["--strict-reconfig-check=false"]] * 3
+    with start_reference_cluster(tmp_path, 3, binaries=binaries, own_flags=own_flags) as cluster:
+        upstream, first, second = cluster.members
+        led = make_leader(cluster, upstream)
+        if fault == "killed":
+            upstream.kill()
+        else:
+            cluster.ctl("member", "remove", f"{led.leader:x}", at=first)
+        wait_until(lambda: status(cluster, first).leader not in (0, led.leader), "the next leader")
+        assert first.count("the leader is gone") == second.count("the leader is gone") == 0

@@ -91,6 +91,9 @@ class VirtualPeers:
     def server_version(self, member_id: int) -> str | None:
         return self._versions.get(member_id)
 
+    def runs_etcdkit(self, member_id: int) -> bool:
+        return True
+
     async def close(self) -> None:
         self._known.clear()
 

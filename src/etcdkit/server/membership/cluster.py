@@ -98,7 +98,7 @@ class ClusterAdministration:
             log=log,
         )
         self.failover: Failover = Failover(
-            settings, raft=raft, raft_loop=raft_loop, transfer=self.leader_transfer, tasks=tasks, log=log
+            settings, peers.network, raft=raft, raft_loop=raft_loop, transfer=self.leader_transfer, tasks=tasks, log=log
         )
         peers.report_to(self.failover, self.reconfiguration)
         self.leader_placement = LeaderPlacement(

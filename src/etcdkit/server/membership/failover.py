@@ -9,7 +9,9 @@ A wrong suspicion deposes no leader. A pre-vote changes no term, and members tha
 majority must have lost the leader. So this needs --pre-vote. A leader that is only silent keeps its election timeout.
 
 Reads and leases stay safe. Neither assumes that a leader keeps its role for some time: see raft.reads and
-leases.leadership_check.
+leases.leadership_check. That holds only for an etcdkit leader. Upstream can renew leases for two election timeouts
+after it has lost its quorum, and the next leader extends them by only one. Behind a stopped proxy, it looks as if it
+had exited. So a leader that is not known to run etcdkit keeps its election timeout, too.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
 from etcdkit.server.settings import ServerSettings
+from etcdkit.transport.peer import PeerNetwork
 
 # The first follower waits until the others have noticed the loss, too.
 FIRST_DELAY_TICKS: Final = 0.1
@@ -42,6 +45,7 @@ class Failover:
     def __init__(
         self,
         settings: ServerSettings,
+        network: PeerNetwork,
         *,
         raft: RaftNode,
         raft_loop: RaftLoop,
@@ -50,6 +54,7 @@ class Failover:
         log: logging.Logger,
     ) -> None:
         self._settings = settings
+        self._network = network
         self._raft = raft
         self._raft_loop = raft_loop
         self._transfer = transfer
@@ -60,6 +65,8 @@ class Failover:
         """A member has exited, or was removed."""
         raft, settings = self._raft, self._settings
         if not (settings.fast_failover and settings.pre_vote and raft.is_following(member_id)):
+            return
+        if not self._network.runs_etcdkit(member_id):
             return
         log_info(self._log, "the leader is gone; electing a new one", leader_member_id=format_id(member_id))
         raft.forget_leader()

@@ -208,6 +208,10 @@ class PeerNetwork:
         """Return whether a member has announced that it reads our store's own format."""
         return self.world.reads_native.get(member_id, False)
 
+    def runs_etcdkit(self, member_id: int) -> bool:
+        """Return whether the last request of a member, also of a removed one, came from etcdkit. False if unknown."""
+        return self.world.runs_etcdkit.get(member_id, False)
+
     def is_active(self, member_id: int) -> bool:
         return self.active_since(member_id) is not None
 
