@@ -144,6 +144,21 @@ def test_a_deposed_leader_retries_its_own_entries_in_their_order():
     play(scenario, pre_vote=False, check_quorum=False)
 
 
+def test_a_backlog_is_retried_in_messages_of_limited_size():
+    def scenario(run):
+        old, new, follower = run.wait_idle()
+        with run.holding(is_proposal) as held:
+            for _ in range(5):
+                run.send(follower, run.new_put())
+            run.wait(lambda: sum(len(message.entries) for message in held) == 5)
+            held.clear()
+            transfer(run, old, new)
+            run.wait(lambda: held)
+        assert [len(message.entries) for message in held] == [2, 2, 1]
+
+    play(scenario, value_bytes=400_000)
+
+
 def test_a_retry_that_is_lost_in_a_second_leader_change_is_retried():
     def scenario(run):
         first, second, follower = run.wait_idle()

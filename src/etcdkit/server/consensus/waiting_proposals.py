@@ -10,14 +10,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.errors import ProposalDropped
+from etcdkit.raft.sizes import NO_LIMIT, take_within
 from etcdkit.server.consensus.held_proposals import HeldProposals
 from etcdkit.server.consensus.inflight_proposals import InflightProposals, retry_id
 from etcdkit.server.consensus.interfaces import Requests
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.state.request.proposal import Proposal
+
+# The size of one MsgProp, unless a single entry is larger. The leader replicates a backlog while the rest is arriving.
+FORWARDED_BYTES_MAX: Final = 1 << 20
 
 
 class WaitingProposals:
@@ -84,8 +89,12 @@ class WaitingProposals:
             self.inflight.add(entries, raft.term)
 
     def _propose(self, entries: list[Entry], *, is_bound: bool) -> None:
-        if entries:
-            self._raft.propose(entries, is_bound=is_bound)
+        bytes_max = NO_LIMIT if self._raft.is_leader else FORWARDED_BYTES_MAX
+        start = 0
+        while start < len(entries):
+            batch = take_within(entries, start, len(entries), bytes_max)
+            start += len(batch)
+            self._raft.propose(batch, is_bound=is_bound)
 
     def take(self) -> tuple[list[Entry], list[Entry]]:
         """Remove and return what to propose now: ordinary entries, and those that only this leader may propose."""

@@ -45,7 +45,7 @@ class MsgAppEncoder:
         self._index = 0
 
     def encode(self, message: Message) -> bytes:
-        """Return the frame of a MsgApp, and remember its last entry."""
+        """Return the frame of a message, and remember its last entry. A MsgProp has no log term, so it is kind 2."""
         entries = message.entries
         if message.index == self._index and message.log_term == self._term == message.term and self._term:
             self._index += len(entries)

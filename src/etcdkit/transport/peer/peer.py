@@ -1,10 +1,13 @@
 """A peer: all connections to one other member, and the choice between them for each message.
 
     Peer     a member of our configuration
-        MsgApp                  > msgapp stream  \\  not attached: pipeline
+        MsgApp, MsgProp         > msgapp stream  \\  not attached: pipeline
         everything else         > message stream /
         (its two streams to us are dialled by readers)
     Remote   a member known only from its requests: pipeline
+
+So heartbeats, votes and their responses never wait behind entries on a stream. Upstream sends MsgProp on the message
+stream, but accepts any message on both.
 
 Upstream: rafthttp/peer.go, remote.go.
 """
@@ -16,7 +19,7 @@ from collections.abc import Sequence
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import MSG_APP, MSG_SNAP
+from etcdkit.raft.constants import MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.transport.peer.client import ConnectionPool
 from etcdkit.transport.peer.down_check import DownCheck
 from etcdkit.transport.peer.message_filter import MessageFilter, name_of
@@ -67,12 +70,15 @@ class Peer:
 
     def send(self, messages: Sequence[Message]) -> None:
         appends = [message for message in messages if message.type == MSG_APP]
-        others = [message for message in messages if message.type != MSG_APP]
+        proposals = [message for message in messages if message.type == MSG_PROP]
+        others = [message for message in messages if message.type not in (MSG_APP, MSG_PROP)]
         if appends:
             self._world.counters.sent_appends[self.member_id] += len(appends)
             self._send_on(MSGAPP_STREAM, appends)
         if others:
             self._send_on(MESSAGE_STREAM, others)
+        if proposals:
+            self._send_on(MSGAPP_STREAM, proposals)
 
     def send_snapshot(self, message: Message, database: SnapshotDatabase, on_done: OnDone | None) -> None:
         self._snapshots.send(message, database, on_done)

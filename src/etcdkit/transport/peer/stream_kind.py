@@ -33,7 +33,6 @@ class StreamKind:
 # raft may have 512 appends of 1 MiB in flight to a follower. What a fast network cannot send within a second is enough
 # to keep it busy; more would only delay the newest append.
 MSGAPP_STREAM: Final = StreamKind("stream MsgApp v2", STREAM_PREFIX + "msgapp", MSGAPP_LINK_HEARTBEAT_FRAME, 64 << 20)
-# Heartbeats, votes and their responses are small, but forwarded proposals are not: a heartbeat may wait behind this
-# much.
+# Heartbeats, votes and their responses are small: only a peer that does not read reaches this limit.
 MESSAGE_STREAM: Final = StreamKind("stream Message", STREAM_PREFIX + "message", LINK_HEARTBEAT_FRAME, 8 << 20)
 STREAM_KINDS: Final = (MSGAPP_STREAM, MESSAGE_STREAM)

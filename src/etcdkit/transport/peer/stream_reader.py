@@ -16,6 +16,7 @@ from typing import Final
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import Url
+from etcdkit.raft.constants import MSG_APP
 from etcdkit.transport.http1.client import ClientConnection
 from etcdkit.transport.http1.message import AnswerParser
 from etcdkit.transport.peer.client import (
@@ -216,7 +217,7 @@ class StreamBody:
             self._end(error)
             return
         if self._has_appends:
-            self._world.counters.received_appends += len(messages)
+            self._world.counters.received_appends += sum([message.type == MSG_APP for message in messages])
         for message in messages:
             self._message_filter.take_from_stream(message, self._member_id)
 

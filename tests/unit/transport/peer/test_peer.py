@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT
+from etcdkit.pb.raft_values import Entry, Message
+from etcdkit.raft.constants import MSG_APP, MSG_HEARTBEAT, MSG_HEARTBEAT_RESP, MSG_PROP
 from tests.patience import until
 from tests.unit.transport.peer.members import Both, Member, run
 
@@ -18,6 +18,22 @@ def test_streams_are_used_and_nothing_is_posted(tmp_path: Path) -> None:
             await until(lambda: len(both.two.recorder.received) == 2)
             # A probe may have come meanwhile; four posters have not.
             assert len(both.two.server.connections) <= before + 1
+
+    run(body())
+
+
+def test_a_heartbeat_response_overtakes_a_backlog_of_proposals(tmp_path):
+    async def body():
+        async with Both(tmp_path) as both:
+            backlog = [Message(MSG_PROP, 2, 1, 1, entries=[Entry(data=bytes([n]) * 10**6)]) for n in range(40)]
+            both.one.network.send(backlog)
+            both.one.network.send([Message(MSG_HEARTBEAT_RESP, 2, 1, 1)])
+            assert not both.one.recorder.unreachable
+            received = both.two.recorder.received
+            await until(lambda: len(received) == 41)
+            assert received[-1].type == MSG_PROP
+            assert [entry.data[0] for message in received for entry in message.entries] == list(range(40))
+            assert both.two.network.metrics().received_appends == 0
 
     run(body())
 
