@@ -143,8 +143,8 @@ class RaftLoop:
             self.guard(lambda: self._step(message))
 
     @property
-    def has_snapshot_pending(self) -> bool:
-        return self._raft.has_snapshot_pending
+    def pending_snapshot_index(self) -> int:
+        return self._raft.pending_snapshot_index
 
     def report_unreachable(self, member_id: int) -> None:
         """A message to a peer was dropped."""

@@ -111,6 +111,12 @@ class RaftNode:
         return self._raft.log.has_snapshot_pending()
 
     @property
+    def pending_snapshot_index(self) -> int:
+        """The index of that snapshot; 0 if there is none."""
+        snapshot = self._raft.log.unstable.snapshot
+        return 0 if snapshot is None else snapshot.index
+
+    @property
     def is_learner(self) -> bool:
         return self._raft.is_learner
 
@@ -167,6 +173,12 @@ class RaftNode:
     def report_unreachable(self, member_id: int) -> None:
         """A message to a peer was dropped: others in flight to it may be lost, too."""
         self._node.report_unreachable(member_id)
+
+    def note_snapshot_index(self, member_id: int, index: int) -> None:
+        """The snapshot in flight to a peer is newer than the one that raft asked for: the log continues after it."""
+        progress = self._raft.tracker.progress.get(member_id)
+        if progress is not None and progress.pending_snapshot:
+            progress.become_snapshot(max(index, progress.pending_snapshot))
 
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         """A snapshot was sent to a peer, or sending it failed."""

@@ -122,4 +122,4 @@ class Peers:
     async def receive_snapshot(self, message: Message, path: str) -> bool:
         """Give the message to raft, which decides whether to install it. The installer finds the file by its index."""
         self._raft_loop.receive(message)
-        return self._raft_loop.has_snapshot_pending
+        return message.snapshot is not None and self._raft_loop.pending_snapshot_index == message.snapshot.index

@@ -188,6 +188,8 @@ class SnapshotSender:
 
     async def _carry(self, message: Message, export: ExportStream) -> None:
         assert message.snapshot is not None
+        # Otherwise raft would continue after its older index, find that entry compacted, and send another snapshot.
+        self._raft.note_snapshot_index(message.to, message.snapshot.index)
         fields = {
             "from": format_id(message.from_),
             "to": format_id(message.to),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from etcdkit.pb.raft_values import Message
+from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest, RangeRequest, RangeResponse, WatchRequest, WatchResponse
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest as Create
 from etcdkit.raft.constants import MSG_HEARTBEAT, MSG_SNAP
@@ -25,6 +25,9 @@ async def receive_snapshot(server: Server, directory: Path) -> LeaderSnapshot:
     path = shutil.copy(leader.path, server.recovered.snapshotter.db_file_path(leader.snapshot.index))
     message = Message(MSG_SNAP, server.member_id, leader.leader_id, LEADER_TERM, snapshot=leader.snapshot)
     assert await server.peers.receive_snapshot(message, str(path))
+    older = Snapshot(b"", leader.snapshot.index - 1, leader.snapshot.term, leader.snapshot.conf_state)
+    ignored = Message(MSG_SNAP, server.member_id, leader.leader_id, LEADER_TERM, snapshot=older)
+    assert not await server.peers.receive_snapshot(ignored, "unused"), "another one is being installed"
     await until(lambda: server.raft.applied_index >= leader.snapshot.index and server.raft_loop.is_quiet)
     assert not await server.peers.receive_snapshot(message, str(path)), "raft ignores it the second time"
     return leader
