@@ -139,6 +139,7 @@ class Etcd:
         self._watch_over_callbacks(server.raft_loop)
         await server.start(services.listener)
         server.tasks.start(log_expiries(tls.find_expiries, log))
+        server.tasks.start(tls.keep_connections())
         if config.auto_join:
             from etcdkit.embed.auto_join.former_cluster import watch_for_former_cluster
 

@@ -23,6 +23,8 @@ from etcdkit.base.urls import is_address, parse_url
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.server.leases.forwarding import REQUESTS_AT_ONCE_MAX
+from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings
 from etcdkit.transport.tls.ciphers import lacks_http2_suite
@@ -31,6 +33,8 @@ from etcdkit.transport.tls.own_certificate import SMALL_KEY
 FIXTURES: Final = "fixtures"
 # The protocols of ports without gRPC: they serve only HTTP/1.1.
 ALPN_HTTP1: Final = ("http/1.1",)
+# Upstream closes a silent peer connection after 5 s.
+IDLE_SECONDS: Final = 3.0
 
 
 class MemberTls:
@@ -49,7 +53,8 @@ class MemberTls:
         self._http1 = Credentials(clients, log, alpn=ALPN_HTTP1)
         # How other members are reached, and asked something.
         self.client_of_peers = TlsClient(self.peers, loop=loop, local_ip=_choose_local_ip(config, log))
-        self.fetch = functools.partial(fetch, tls=self.client_of_peers)
+        self._idle = IdleConnections(REQUESTS_AT_ONCE_MAX, IDLE_SECONDS)
+        self.fetch = functools.partial(fetch, tls=self.client_of_peers, idle=self._idle)
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
         if _has_tls(config.listen_peer_urls):
@@ -60,6 +65,13 @@ class MemberTls:
             _check_own_certificate(self._clients, config, log, is_peer=False)
         if _has_tls((*config.listen_client_http_urls, *config.listen_metrics_urls)):
             _check(self._http1)
+
+    async def keep_connections(self) -> None:
+        """Wait until cancelled, and then close the idle connections of `fetch`."""
+        try:
+            await self._loop.create_future()
+        finally:
+            self._idle.close()
 
     def peer_server(self, url: str) -> TlsServer | None:
         return self._server(self.peers, url, checks_addresses=True, endpoint="peer")

@@ -2,10 +2,11 @@
 
     POST /leases            LeaseKeepAliveRequest -> LeaseKeepAliveResponse
     POST /leases/internal   LeaseInternalRequest  -> LeaseInternalResponse
+    POST /leases/batch      see `batch_format`; upstream and releases before 0.5 answer 404
     200; 404: the lease does not exist; 408: the leader has not applied enough yet; any other: it is not the leader
 
 If the leader does not answer, or does not lead any more, the request is sent again, to the same or to the new leader,
-until its timeout. Both requests are idempotent. A new leader interrupts the attempt in progress, because the old one
+until its timeout. All requests are idempotent. A new leader interrupts the attempt in progress, because the old one
 may hang.
 
 Upstream: EtcdServer.LeaseRenew, lease/leasehttp.
@@ -14,14 +15,16 @@ Upstream: EtcdServer.LeaseRenew, lease/leasehttp.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, NoLeader, Timeout
 from etcdkit.pb import lease_pb2, rpc_pb2
+from etcdkit.server.leases.batch_format import LEASES_BATCH_PATH, encode_numbers, find_ttls
 from etcdkit.server.membership.leader_view import LeaderView, PeerFetch
 
 LEASES_PATH: Final = "/leases"
@@ -31,7 +34,7 @@ LEASE_NOT_FOUND_TEXT: Final = b"lease not found"
 RETRY_SECONDS: Final = 0.05
 # Enough for a lease with a million keys of a hundred bytes: the response lists all keys.
 ANSWER_BYTES_MAX: Final = 100 * 1024 * 1024
-# Requests in flight to the leader; more wait here. Each takes a connection and less than a millisecond of the leader.
+# Single requests in flight; more wait here. Each takes a connection and less than a millisecond of the leader.
 REQUESTS_AT_ONCE_MAX: Final = 64
 
 T = TypeVar("T")
@@ -39,6 +42,10 @@ T = TypeVar("T")
 
 class LeaderIsHere(Exception):
     """This member became the leader before the request was answered."""
+
+
+class BatchesUnknown(Exception):
+    """The leader takes only single keep-alives."""
 
 
 class LeaseForwarding:
@@ -53,6 +60,7 @@ class LeaseForwarding:
         self._timeout_seconds = timeout_seconds
         self._slots = asyncio.Semaphore(REQUESTS_AT_ONCE_MAX)
         self._attempts: list[asyncio.Timeout] = []
+        self.leader_takes_batches = True  # assumed of each new leader
 
     def on_new_leader(self) -> None:
         """Interrupt all attempts, so that their requests go to the new leader at once."""
@@ -78,7 +86,12 @@ class LeaseForwarding:
             response = rpc_pb2.LeaseKeepAliveResponse.FromString(answer)
             return response.TTL if response.ID == lease_id else None
 
-        return await self._ask(LEASES_PATH, body, read)
+        return await self._ask_in_turn(LEASES_PATH, body, read)
+
+    async def renew_batch(self, lease_ids: Sequence[int]) -> Sequence[int]:
+        """Return a TTL or NOT_RENEWED for each lease. Raise BatchesUnknown, NoLeader, Timeout or LeaderIsHere."""
+        body = encode_numbers(lease_ids)
+        return await self._ask(LEASES_BATCH_PATH, body, partial(find_ttls, body), self._clock() + self._timeout_seconds)
 
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Return the leader's response, without its header. Raise as `renew`."""
@@ -89,25 +102,28 @@ class LeaseForwarding:
             response.ClearField("header")
             return response if response.ID == request.ID else None
 
-        return await self._ask(LEASES_INTERNAL_PATH, wrapped.SerializeToString(), read)
+        return await self._ask_in_turn(LEASES_INTERNAL_PATH, wrapped.SerializeToString(), read)
 
-    async def _ask(self, path: str, body: bytes, read: Callable[[bytes], T | None]) -> T:
+    async def _ask_in_turn(self, path: str, body: bytes, read: Callable[[bytes], T | None]) -> T:
         deadline = self._clock() + self._timeout_seconds
-        error: EtcdError = NoLeader()
         async with self._slots:
-            while (left := deadline - self._clock()) > 0:
-                if self._view.is_leader:
-                    raise LeaderIsHere
-                urls = self._view.leader_peer_urls()
-                if urls:
-                    error = Timeout()
-                async with self._until_new_leader():
-                    for url in urls:
-                        result = await self._try(url + path, body, read, max(0.0, left))
-                        if result is not None:
-                            return result
-                        left = deadline - self._clock()
-                    await asyncio.sleep(RETRY_SECONDS)
+            return await self._ask(path, body, read, deadline)
+
+    async def _ask(self, path: str, body: bytes, read: Callable[[bytes], T | None], deadline: float) -> T:
+        error: EtcdError = NoLeader()
+        while (left := deadline - self._clock()) > 0:
+            if self._view.is_leader:
+                raise LeaderIsHere
+            urls = self._view.leader_peer_urls()
+            if urls:
+                error = Timeout()
+            async with self._until_new_leader():
+                for url in urls:
+                    result = await self._try(url + path, body, read, max(0.0, left))
+                    if result is not None:
+                        return result
+                    left = deadline - self._clock()
+                await asyncio.sleep(RETRY_SECONDS)
         raise error
 
     async def _try(self, url: str, body: bytes, read: Callable[[bytes], T | None], timeout_seconds: float) -> T | None:
@@ -117,12 +133,15 @@ class LeaseForwarding:
                 url,
                 method="POST",
                 body=body,
-                headers={"Content-Type": "application/protobuf"},
+                headers={"Content-Type": "application/protobuf", "Connection": "keep-alive"},
                 timeout_seconds=timeout_seconds,
                 body_bytes_max=ANSWER_BYTES_MAX,
             )
         except OSError:
             return None
+        if answer.status == 404 and url.endswith(LEASES_BATCH_PATH):
+            self.leader_takes_batches = False
+            raise BatchesUnknown
         # The text is checked too, because a 404 may come from another program, for example a proxy.
         if answer.status == 404 and LEASE_NOT_FOUND_TEXT in answer.body:
             raise LeaseNotFound

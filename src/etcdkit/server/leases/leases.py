@@ -75,6 +75,7 @@ class Leases:
     def on_leader_change(self, *, is_self: bool) -> None:
         self.waits_for_term = is_self
         self._lessor.demote()
+        self._forwarding.leader_takes_batches = True
         if self._leader.leader_id and self._has_fast_failover:
             self._forwarding.on_new_leader()
 

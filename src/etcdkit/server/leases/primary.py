@@ -10,13 +10,14 @@ Upstream: EtcdServer.LeaseRenew, EtcdServer.leaseTimeToLive, lease/leasehttp.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from etcdkit.base.errors import LeaseNotFound
 from etcdkit.base.isolation import isolated
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.apply_wait import ApplyWait
+from etcdkit.server.leases.batch_format import NOT_RENEWED
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.mvcc.answer import Answer
@@ -51,6 +52,17 @@ class LeasePrimary:
             return self.renew_now(lease_id)
         await self._wait_ready(anew=True)
         return self.renew_now(lease_id)
+
+    async def renew_batch(self, lease_ids: Sequence[int]) -> list[int]:
+        """Renew leases under the conditions of `renew`. Return each TTL, or NOT_RENEWED: then only `renew` can tell."""
+        await self._wait_ready()
+        ttls = []
+        for lease_id in lease_ids:
+            try:
+                ttls.append(self.renew_now(lease_id))
+            except LeaseNotFound:
+                ttls.append(NOT_RENEWED)
+        return ttls
 
     async def time_to_live(self, request: rpc_pb2.LeaseTimeToLiveRequest) -> rpc_pb2.LeaseTimeToLiveResponse:
         """Describe a lease; the caller adds the header. Raise as `renew`."""

@@ -1,28 +1,42 @@
 """Renews leases and reads their remaining TTL, on this member if it leads, otherwise at the leader.
 
     renew(id, answer)   leadership is confirmed   >  the lessor of this member answers at once
+                        the leader takes batches  >  the next batch; what that does not renew goes on below
                         otherwise                 >  a task: waits for the confirmation, or asks the leader
+
+A batch has the keep-alives that arrived while the previous one was in flight. None joins a batch that was sent already,
+so the leader renews each lease after its client asked.
 
 Implements `api.v3.lease_keepalive.Renewer`.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from functools import partial
+from typing import Final, NamedTuple, TypeVar
 
 from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
-from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
+from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
+from etcdkit.server.leases.forwarding import BatchesUnknown, LeaderIsHere, LeaseForwarding
 from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.server.membership.leader_view import LeaderView
 from etcdkit.state.lease.lessor import NotPrimary
 
 # If the leader changes so often during one request, the client gets an error and must try again.
 TURNS_MAX: Final = 3
+# How long a batch waits for the previous one, whose connection may hang.
+BATCH_WAIT_SECONDS_MAX: Final = 0.1
 
 T = TypeVar("T")
+
+
+class _KeepAlive(NamedTuple):
+    lease_id: int
+    answer: Callable[[int | EtcdError], None]
 
 
 class ForwardingRenewer:
@@ -33,6 +47,8 @@ class ForwardingRenewer:
         self._primary = primary
         self._forwarding = forwarding
         self._tasks = tasks
+        self._unsent: list[_KeepAlive] = []  # Invariant: empty unless _is_sending.
+        self._is_sending = False
 
     def renew(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         """Renew a lease and call `answer`, now or later, with its TTL or an error."""
@@ -40,13 +56,40 @@ class ForwardingRenewer:
             try:
                 ttl = self._primary.renew_now(lease_id)
             except LeaseNotFound:
-                self._tasks.start_request(self._renew_later(lease_id, answer), answer)
+                self._renew_singly(lease_id, answer)
             except EtcdError as error:
                 answer(error)
             else:
                 answer(ttl)
+        elif self._view.is_leader or not self._forwarding.leader_takes_batches:
+            self._renew_singly(lease_id, answer)
         else:
-            self._tasks.start_request(self._renew_later(lease_id, answer), answer)
+            self._unsent.append(_KeepAlive(lease_id, answer))
+            if not self._is_sending:
+                self._is_sending = True
+                self._tasks.start(self._send_batches())
+
+    async def _send_batches(self) -> None:
+        while self._unsent:
+            batch = self._unsent[:BATCH_LEASES_MAX]
+            del self._unsent[:BATCH_LEASES_MAX]
+            sending = self._tasks.start_request(self._renew_batch(batch), partial(_refuse, batch))
+            await asyncio.wait([sending], timeout=BATCH_WAIT_SECONDS_MAX)
+        self._is_sending = False
+
+    async def _renew_batch(self, batch: list[_KeepAlive]) -> None:
+        try:
+            ttls = await self._forwarding.renew_batch([each.lease_id for each in batch])
+        except (BatchesUnknown, LeaderIsHere):
+            ttls = [NOT_RENEWED] * len(batch)
+        for (lease_id, answer), ttl in zip(batch, ttls, strict=True):
+            if ttl == NOT_RENEWED:
+                self._renew_singly(lease_id, answer)
+            else:
+                answer(ttl)
+
+    def _renew_singly(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
+        self._tasks.start_request(self._renew_later(lease_id, answer), answer)
 
     async def _renew_later(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         answer(await self._wherever(lambda: self._primary.renew(lease_id), lambda: self._forwarding.renew(lease_id)))
@@ -67,3 +110,8 @@ class ForwardingRenewer:
                 if self._view.is_leader:  # no quorum confirms it: the client should ask another member
                     raise
         raise LeaderChanged
+
+
+def _refuse(batch: list[_KeepAlive], error: EtcdError) -> None:
+    for each in batch:
+        each.answer(error)

@@ -1,4 +1,4 @@
-"""Single HTTP requests to a URL: opens a connection of `http1.client` for each.
+"""Single HTTP requests to a URL, over connections of `http1.client`.
 
     answer = await fetch("http://10.0.0.2:2380/members", timeout_seconds=10)
     answer.status, answer.headers["x-etcd-cluster-id"], answer.body
@@ -9,7 +9,8 @@ HttpFailed for a response that is invalid or too large. Redirects are not follow
 An HTTP proxy gets the whole URL of an `http` request. For `https` it gets a CONNECT, and TLS runs through this tunnel.
 In `unix://name:port/path` the part before the path names the socket, as for Go's members; `unixs` is with TLS.
 
-These requests take some milliseconds in hours, so connections are not reused.
+Only requests with `Connection: keep-alive` reuse connections, those in `idle`. Their callers must retry, because the
+server may be closing such a connection.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 
 from etcdkit.base.urls import SOCKET_SCHEMES, Url, join_host_port
 from etcdkit.transport.host_names import connect_tcp
-from etcdkit.transport.http1.client import ClientConnection, IncomingAnswer
+from etcdkit.transport.http1.client import ClientConnection, IdleConnections, IncomingAnswer
 from etcdkit.transport.http1.message import HttpAnswer, HttpFailed
 from etcdkit.transport.http1.request_head import format_head
 from etcdkit.transport.tls import TlsClient
@@ -48,6 +49,7 @@ async def fetch(
     body_bytes_max: int = BODY_BYTES_MAX,
     tls: TlsClient | None = None,
     proxy: str = "",
+    idle: IdleConnections | None = None,
 ) -> HttpAnswer:
     """Send one request and return its response, whatever its status. Raise OSError if there is none.
 
@@ -59,9 +61,13 @@ async def fetch(
     if server.is_secure and tls is None:
         raise HttpFailed(f"{method} {url}: TLS is not set up")
     head = _head(target, method, body, headers or {}, None if server.is_secure else through)
+    if not headers or headers.get("Connection") != "keep-alive":
+        idle = None
     async with asyncio.timeout(timeout_seconds):
         try:
-            if through and server.is_secure and tls:
+            if idle and (kept := idle.take(server)):
+                connection = kept
+            elif through and server.is_secure and tls:
                 connection = await tls.open(server.hostname, ClientConnection, partial(_tunnel, through, server, tls))
             else:
                 connection = await connect(server_of(through or target), ClientConnection, tls=tls)
@@ -72,8 +78,11 @@ async def fetch(
             connection.ask(head, reader, body, body_bytes_max=body_bytes_max)
             return await reader.wait()
         finally:
-            connection.close()
-            await connection.wait_closed()
+            if idle and connection.is_usable:
+                idle.keep(server, connection)
+            else:
+                connection.close()
+                await connection.wait_closed()
 
 
 async def connect(

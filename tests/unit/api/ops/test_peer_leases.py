@@ -81,3 +81,7 @@ def test_an_empty_body_asks_for_lease_0_or_for_nothing() -> None:
 
 def test_what_is_not_there() -> None:
     assert post("/leases/other", RENEW_7).status == 404
+
+
+def test_a_batch_with_an_incomplete_id_is_refused():
+    assert post("/leases/batch", bytes(9)).status == 400

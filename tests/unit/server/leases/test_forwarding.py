@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 from starlette.applications import Starlette
@@ -14,7 +15,9 @@ from starlette.routing import Route
 from etcdkit.base.errors import Timeout
 from etcdkit.pb import lease_pb2
 from etcdkit.pb.rpc_pb2 import LeaseKeepAliveResponse, LeaseTimeToLiveRequest
-from etcdkit.server.leases.forwarding import LeaseForwarding
+from etcdkit.server.leases.batch_format import encode_numbers
+from etcdkit.server.leases.forwarding import BatchesUnknown, LeaseForwarding
+from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.http1.server import HttpServer
 from tests.unit.event_loop import run
@@ -29,8 +32,10 @@ class Leader:
     def __init__(self, *answers: Response) -> None:
         self.answers = list(answers)
         self.requests: list[tuple[str, str, str, bytes]] = []
+        self.clients = set()
 
     async def answer(self, request: Request) -> Response:
+        self.clients.add(request.client)
         body = await request.body()
         self.requests.append((request.method, request.url.path, request.headers["content-type"], body))
         return self.answers.pop(0) if self.answers else Response(RENEWED)
@@ -45,9 +50,12 @@ def run_check(
         server = await loop.create_server(http.connection, "127.0.0.1", 0)
         view = View()
         view.urls = [f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"]
+        idle = IdleConnections(1, LONG_SECONDS)
+        reusing = partial(fetch, idle=idle)
         try:
-            await check(LeaseForwarding(view, fetch, clock=loop.time, timeout_seconds=timeout_seconds))  # type: ignore[misc]
+            await check(LeaseForwarding(view, reusing, clock=loop.time, timeout_seconds=timeout_seconds))  # type: ignore[misc]
         finally:
+            idle.close()
             server.close()
             http.abort()
             await server.wait_closed()
@@ -68,6 +76,7 @@ def test_what_is_sent() -> None:
         assert (await forwarding.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True))).TTL == 5
 
     run_check(leader, check)
+    assert len(leader.clients) == 1
     assert leader.requests == [
         ("POST", "/leases", "application/protobuf", b"\x08\x07"),
         ("POST", "/leases/internal", "application/protobuf", b"\x0a\x04\x08\x07\x10\x01"),
@@ -94,6 +103,23 @@ def test_strange_answers_are_none(strange: Response) -> None:
 
     run_check(leader, check)
     assert len(leader.requests) == 2
+
+
+@pytest.mark.parametrize("strange", [[], [7, -8, 60], [7, 9, 60, 60]])
+def test_a_response_to_another_batch_renews_nothing(strange):
+    async def check(forwarding):
+        assert await forwarding.renew_batch([7, -8]) == (5, 6)
+
+    run_check(Leader(Response(encode_numbers(strange)), Response(encode_numbers([7, -8, 5, 6]))), check)
+
+
+def test_a_leader_without_batches_is_remembered():
+    async def check(forwarding):
+        with pytest.raises(BatchesUnknown):
+            await forwarding.renew_batch([7])
+        assert not forwarding.leader_takes_batches
+
+    run_check(Leader(Response("404 page not found\n", 404)), check)
 
 
 def test_the_time_is_over_however_often_it_answers() -> None:

@@ -15,6 +15,7 @@ from etcdkit.base.errors import EtcdError, LeaderChanged, LeaseNotFound, NoLeade
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.rpc_pb2 import LeaseTimeToLiveRequest, LeaseTimeToLiveResponse
 from etcdkit.server.consensus.apply_wait import ApplyWait
+from etcdkit.server.leases.batch_format import BATCH_LEASES_MAX, NOT_RENEWED
 from etcdkit.server.leases.forwarding import LeaderIsHere, LeaseForwarding
 from etcdkit.server.leases.leadership_check import LeadershipCheck
 from etcdkit.server.leases.primary import LeasePrimary
@@ -50,6 +51,13 @@ class DistantLeases:
     def __init__(self) -> None:
         self.results: list[int | EtcdError] = []
         self.asked: list[int] = []
+        self.batches = []
+
+    async def renew_batch(self, lease_ids):
+        self.batches.append(list(lease_ids))
+        if self.results == [LeaseNotFound()]:
+            return [NOT_RENEWED]
+        return [await self.renew(lease_id) for lease_id in lease_ids]
 
     async def renew(self, lease_id: int) -> int:
         self.asked.append(lease_id)
@@ -213,6 +221,48 @@ def test_the_leader_is_asked(tmp_path: Path) -> None:
     run_check(tmp_path, check)
 
 
+def test_keep_alives_that_arrive_together_share_requests(tmp_path):
+    async def check(fixture, leases):
+        ids = list(range(1, BATCH_LEASES_MAX + 3))
+        leases.renew = lambda lease_id: asyncio.sleep(0, 2 * lease_id)
+
+        assert await asyncio.gather(*map(fixture.renew, ids)) == [2 * each for each in ids]
+        assert sorted(leases.batches) == [ids[:-2], ids[-2:]]
+
+    run_check(tmp_path, check)
+
+
+def test_a_keep_alive_neither_joins_nor_waits_for_a_batch_that_hangs(tmp_path):
+    async def check(fixture, leases):
+        hanging = asyncio.get_running_loop().create_future()
+        leases.renew = lambda lease_id: hanging
+        first = asyncio.create_task(fixture.renew(7))
+        await until(lambda: bool(leases.batches))
+        del leases.renew
+
+        assert await fixture.renew(7) == 60
+        hanging.set_result(33)
+        assert (await first, leases.batches) == (33, [[7], [7]])
+
+    run_check(tmp_path, check)
+
+
+def test_a_batch_needs_the_same_confirmation_as_a_single_renewal(tmp_path):
+    async def scenario():
+        async with open_fixture(tmp_path) as fixture:
+            fixture.lead()
+            fixture.lessor.grant(7, 10)
+            fixture.confirm_error = Timeout()
+            with pytest.raises(NotPrimary):
+                await fixture.renewer._primary.renew_batch([7])
+            assert fixture.lessor.renewed_count == 0
+
+            fixture.confirm_error = None
+            assert await fixture.renewer._primary.renew_batch([8, 7]) == [NOT_RENEWED, 10]
+
+    run(scenario())
+
+
 def test_what_the_leader_does_not_have_is_not_there(tmp_path: Path) -> None:
     async def check(fixture: Fixture, leases: DistantLeases) -> None:
         leases.results = [LeaseNotFound()]
@@ -337,6 +387,9 @@ class NeverThere(LeaseForwarding):
     """Whenever the leader is looked for, it is this member; whenever it is asked, it is not."""
 
     async def renew(self, lease_id: int) -> int:
+        raise LeaderIsHere
+
+    async def renew_batch(self, lease_ids):
         raise LeaderIsHere
 
 
