@@ -47,9 +47,9 @@ def look_around(page: Page) -> None:
     page.wait_any("requests a second", "No requests.", "does not count its load")
     page.click("Access")
     page.wait_text("Authentication is off.")
-    page.click("Care")
-    page.wait_text("Free inside")
-    assert page.run("document.title") == "Care · etcd", "the value has run"
+    page.click("Maintenance")
+    page.wait_text("Reclaimable")
+    assert page.run("document.title") == "Maintenance · etcd", "the value has run"
 
 
 def call(page: Page, module: str, function: str, *arguments: object) -> object:

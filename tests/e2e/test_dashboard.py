@@ -43,11 +43,55 @@ def test_each_view(tmp_path: Path, browser: Browser) -> None:
     with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
         fill(client)
         page = browser.open(f"{etcd.client_url}/dashboard/")
-        page.wait_text("Healthy. It has only one member")
+        page.wait_text("Healthy: single voter")
         walk.try_functions(page)
         walk.look_around(page)
         walk.change_keys(page, client)
         assert not page.problems
+
+
+@pytest.mark.parametrize("whose", ["ours", "real"])
+def test_v2_keys_are_pointed_out(tmp_path, browser, whose):
+    binary = ours_binary("etcd") if whose == "ours" else None
+    with start_reference_etcd(tmp_path, binary=binary, flags=["--enable-v2"]) as etcd, lent(etcd.endpoint) as address:
+        page = browser.open(f"{etcd.client_url}/dashboard/" if whose == "ours" else address)
+        page.wait_text("Healthy:")
+        assert walk.call(page, "api", "ask", "v2") == {"has_keys": False}
+        command = [ours_binary("etcdctl"), f"--endpoints={etcd.client_url}", "set", "/old", "1"]
+        subprocess.run(command, check=True, env=clean_environment({"ETCDCTL_API": "2"}), capture_output=True)
+
+        page.click("Keys")
+        page.wait_text("This cluster has v2 keys. This view shows only v3 keys.")
+        page.click("Maintenance")
+        page.wait_text("The snapshot omits them.")
+        assert not page.problems
+
+
+# Replaces the histogram in each overview, so that all new syncs take a little less than `syncSeconds`.
+SET_SYNC_TIMES = """
+const original = window.fetch;
+let count = 1e6;
+window.fetch = async (...given) => {
+  const response = await original(...given);
+  if (!response.url.endsWith("/overview")) return response;
+  const state = await response.json();
+  state.members[0].numbers.fsync = [[syncSeconds, (count += 100)]];
+  return Response.json(state);
+};
+"""
+
+
+def test_a_member_is_shown_with_its_id_and_a_slow_disk(tmp_path, browser):
+    with start_reference_etcd(tmp_path, binary=ours_binary("etcd")) as etcd, patient_client([etcd.endpoint]) as client:
+        page = browser.open(f"{etcd.client_url}/dashboard/")
+        page.wait_text(f"{client.maintenance.status().header.member_id:x}")
+
+        page.run("window.syncSeconds = 0.008;" + SET_SYNC_TIMES)
+        page.wait_text("7.9 ms")
+        assert "slow disk" not in page.text and "above the limit" not in page.text
+        page.run("window.syncSeconds = 0.016")
+        page.wait_text("slow disk")
+        page.wait_text("above the limit of 10 ms")
 
 
 def enable_auth(endpoint):
@@ -112,17 +156,17 @@ def walk_all(address: str, cluster: RunningCluster, browser: Browser) -> None:
     with patient_client([cluster.members[0].endpoint]) as client:
         fill(client)
         page = browser.open(address)
-        page.wait_text("Healthy. One member may fail.")
+        page.wait_text("Healthy: tolerates 1 failure")
         walk.look_around(page)
         walk.change_keys(page, client)
         cluster.members[2].kill()
         walk.go(page, "cluster")
-        page.wait_text("m2 does not answer. The cluster works. No other member may fail.")
+        page.wait_text("Degraded: m2 does not answer; tolerates 0 more failures")
         walk.move_folders(page, browser, client)
         walk.follow_changes(page, client)
         cluster.members[2].restart()
         walk.go(page, "cluster")
-        page.wait_text("Healthy. One member may fail.")
+        page.wait_text("Healthy: tolerates 1 failure")
         walk.end_lease(page, client)
         walk.care(page, browser)
         assert not page.problems
@@ -165,7 +209,7 @@ def test_roles_decide(tmp_path: Path, browser: Browser, whose: str) -> None:
 
 
 def see_as(user: str, page: Page) -> None:
-    page.wait_text("Healthy. It has only one member")
+    page.wait_text("Healthy: single voter")
     walk.go(page, "keys")
     page.click("/app/")
     page.wait_text("shipping/")
@@ -184,7 +228,7 @@ def see_as(user: str, page: Page) -> None:
     page.wait_text("Waiting for changes")
     assert page.run("document.querySelector('input.mono').value") == ("" if user == "root" else "/app/")
     walk.go(page, "care")
-    page.wait_text("Free inside")
+    page.wait_text("Reclaimable")
     actions = ("Download snapshot", "Defragment …", "Compact …", "Remove …", "Add member")
     assert [action in page.text for action in actions] == [user == "root"] * len(actions)
     walk.go(page, "access")

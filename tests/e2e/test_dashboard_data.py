@@ -29,7 +29,7 @@ def running(tmp_path_factory):
         Browser(program, folder) as browser,
     ):
         page = browser.open(f"{etcd.client_url}/dashboard/")
-        page.wait_text("Healthy.")
+        page.wait_text("Healthy:")
         yield page, client
 
 
@@ -38,7 +38,7 @@ def page(running):
     page = running[0]
     page.run("document.querySelectorAll('dialog, .notice').forEach(node => node.remove())")
     walk.go(page, "care")
-    page.wait_text("Free inside")
+    page.wait_text("Reclaimable")
     yield page
     assert not page.problems
 
@@ -177,7 +177,7 @@ def import_file(page, path, content):
     path.write_bytes(content)
     page.run("document.querySelectorAll('dialog, .notice').forEach(node => node.remove())")
     walk.go(page, "care")
-    page.wait_text("Free inside")
+    page.wait_text("Reclaimable")
     walk.open_key(page, "/", "folder")
     page.click("Import")
     page.choose_file("dialog input[type=file]", path)

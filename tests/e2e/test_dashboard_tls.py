@@ -55,6 +55,6 @@ def test_all_members_are_reached(tmp_path: Path) -> None:
             page, _, secret = address.partition("#secret=")
             found.append(ask(page, secret))
         for overview in found:
-            assert overview["verdict"]["text"] == "Healthy. One member may fail.", overview["members"]
+            assert overview["verdict"]["text"] == "Healthy: tolerates 1 failure", overview["members"]
             assert {member["version"] for member in overview["members"]} == {"3.5.33", "3.5.1"}
             assert all("puts" in member["numbers"] for member in overview["members"])

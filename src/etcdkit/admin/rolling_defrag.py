@@ -18,7 +18,9 @@ from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
 from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
 
 if TYPE_CHECKING:
     from etcdkit.client.sync.client import Client
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 # After a defragmentation, a member may need a moment, or the cluster an election.
 HEALTHY_SECONDS: Final = 60.0
 LOOK_SECONDS: Final = 0.5
+OWN_ADDRESS_ADVICE: Final = "each member's own address must be advertised, or be among the endpoints"
 
 _MIN_FREE: Final = re.compile(r"(\d+(?:\.\d+)?) ?(%|B|[kKMGT]i?B|)")
 _UNIT_BYTES: Final = {"": 1, "B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12} | {
@@ -42,6 +45,7 @@ class MemberState(NamedTuple):
     total_bytes: int = 0
     used_bytes: int = 0
     problem: str = ""  # Why it is not healthy; empty if it is.
+    cluster_id: int = 0
 
     @property
     def free_bytes(self) -> int:
@@ -69,7 +73,10 @@ def parse_min_free(text: str) -> MinFree:
 
 def list_problems(members: Sequence[MemberState]) -> list[str]:
     """Return why it is not safe to stop a member for a while; empty if it is."""
-    return [f"member[{member.endpoint}] {member.problem}" for member in members if member.problem]
+    problems = [f"member[{member.endpoint}] {member.problem}" for member in members if member.problem]
+    endpoints = [member.endpoint for member in members if not member.problem]
+    balanced = sorted({endpoint for endpoint in endpoints if endpoints.count(endpoint) > 1})
+    return problems + [f"several members answer at {endpoint} ({OWN_ADDRESS_ADVICE})" for endpoint in balanced]
 
 
 def choose_next(members: Sequence[MemberState], done: Collection[int]) -> MemberState | None:
@@ -98,7 +105,7 @@ def defragment(
             if not least.is_reached(member):
                 log.info(f"Skipped etcd member[{member.endpoint}]: only {free} of {total} are free")
                 continue
-            sizes[member.endpoint] = after = _defragment(access, member.endpoint)
+            sizes[member.endpoint] = after = _defragment(access, member)
             log.info(f"Finished defragmenting etcd member[{member.endpoint}]: {total} -> {human_bytes(after)}")
             members = _check_members(access, cluster, HEALTHY_SECONDS)
         if disarm:
@@ -106,12 +113,22 @@ def defragment(
     return sizes
 
 
-def _defragment(access: ClusterAccess, endpoint: str) -> int:
-    failure = f"failed to defragment etcd member[{endpoint}], and stopped: "
-    with access.new_client([endpoint]) as client, request_errors(failure):
+def _defragment(access: ClusterAccess, member: MemberState) -> int:
+    identity = MemberIdentity(cluster_id=member.cluster_id, member_id=member.member_id)
+    failure = f"failed to defragment etcd member[{member.endpoint}], and stopped: "
+    with access.new_client([member.endpoint]) as client, request_errors(failure):
+        _read_status(client, identity)
         # No time limit: the member would go on after it, and the next one would begin at the same time.
         client.maintenance.defragment(timeout=None)
-        return client.maintenance.status().dbSize
+        return _read_status(client, identity).dbSize
+
+
+def _read_status(client: RpcClient, identity: MemberIdentity) -> rpc.StatusResponse:
+    """Raise WrongMember unless the client's connection leads to this member alone."""
+    for _ in range(STATUS_PROBES):
+        status = client.maintenance.status()
+        identity.check(status.header)
+    return status
 
 
 def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: float) -> list[MemberState]:
@@ -122,9 +139,10 @@ def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: 
     deadline = time.monotonic() + patience_seconds
     while True:
         try:
-            found = [member for member in cluster.cluster.member_list().members if not member.isLearner]
+            listed = cluster.cluster.member_list()
+            found = [member for member in listed.members if not member.isLearner]
             corrupt = {alarm.memberID for alarm in cluster.maintenance.alarms().alarms if alarm.alarm == rpc.CORRUPT}
-            members = [_ask_member(access, member, member.ID in corrupt) for member in found]
+            members = [_ask_member(access, member, listed, member.ID in corrupt) for member in found]
             problems = list_problems(members)
         except EtcdError as error:
             problems = [f"no member answers: {error}"]
@@ -135,22 +153,46 @@ def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: 
         time.sleep(LOOK_SECONDS)
 
 
-def _ask_member(access: ClusterAccess, member: rpc.Member, is_corrupt: bool) -> MemberState:
+def _ask_member(
+    access: ClusterAccess, member: rpc.Member, listed: rpc.MemberListResponse, is_corrupt: bool
+) -> MemberState:
+    """Return the member's state at the first endpoint where it answers; otherwise, the first failure."""
     if not member.clientURLs:
         return MemberState(member.ID, format_id(member.ID), problem="has never started")
-    endpoint = member.clientURLs[0]
+    identity = MemberIdentity(cluster_id=listed.header.cluster_id, member_id=member.ID)
+    failures: list[MemberState] = []
+    mismatches: list[MemberState] = []
+    for endpoint in _list_endpoints(member, listed.members, access.endpoints):
+        try:
+            return _read_state(access, endpoint, identity, is_corrupt)
+        except WrongMember as error:
+            problem = f"is not {member.name}: {error} ({OWN_ADDRESS_ADVICE})"
+            mismatches.append(MemberState(member.ID, endpoint, problem=problem))
+        except (EtcdError, AdminError) as error:
+            failures.append(MemberState(member.ID, endpoint, problem=f"does not answer: {error}"))
+    return failures[0] if failures else mismatches[0]
+
+
+def _list_endpoints(member: rpc.Member, members: Sequence[rpc.Member], given: list[str]) -> list[str]:
+    """Return where to look for a member. URLs that others advertise, too, come last: they may be load balancers."""
+    of_others = {Endpoint(url).address for other in members if other.ID != member.ID for url in other.clientURLs}
+    advertised = {Endpoint(url).address for url in member.clientURLs}
+    endpoints = [*member.clientURLs, *(each for each in given if Endpoint(each).address not in advertised)]
+    return sorted(endpoints, key=lambda each: Endpoint(each).address in of_others)
+
+
+def _read_state(access: ClusterAccess, endpoint: str, identity: MemberIdentity, is_corrupt: bool) -> MemberState:
     problem = "has the alarm CORRUPT" if is_corrupt else ""
-    try:
-        with access.new_client([endpoint]) as client:
-            status = client.maintenance.status()
-            if not status.leader:
-                problem = "has no leader"
-            with suppress(PermissionDenied):  # A member answers when it has applied what the cluster has agreed on.
-                client.kv.get(HEALTH_KEY)
-    except (EtcdError, AdminError) as error:
-        return MemberState(member.ID, endpoint, problem=f"does not answer: {error}")
-    is_leader = status.leader == member.ID
-    return MemberState(member.ID, endpoint, is_leader, status.dbSize, status.dbSizeInUse, problem)
+    with access.new_client([endpoint]) as client:
+        status = _read_status(client, identity)
+        if not status.leader:
+            problem = "has no leader"
+        with suppress(PermissionDenied):  # A member answers when it has applied what the cluster has agreed on.
+            client.kv.get(HEALTH_KEY)
+    is_leader = status.leader == identity.member_id
+    return MemberState(
+        identity.member_id, endpoint, is_leader, status.dbSize, status.dbSizeInUse, problem, identity.cluster_id
+    )
 
 
 def _list_learners(cluster: RpcClient) -> list[str]:

@@ -16,7 +16,9 @@ from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
 from etcdkit.server.server import Server
+from etcdkit.state.v2store.user_content import has_keys
 from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, TlsClient
 
@@ -41,17 +43,26 @@ def add_dashboard(
     async def read_metrics(member: rpc_pb2.Member) -> str:
         if member.ID == server.member_id:
             return ops.metrics_text().decode()
-        for url in member.clientURLs[:1]:
+        for url in member.clientURLs:
             try:
                 answer = await fetch(f"{url.rstrip('/')}/metrics", timeout_seconds=METRICS_SECONDS_MAX, tls=of_members)
             except OSError:
-                break
-            return answer.body.decode(errors="replace")
+                continue
+            text = answer.body.decode(errors="replace")
+            if are_metrics_of(member.ID, text):
+                return text
         return ""
 
     def connect(token: str, address: str, common_name: str | None) -> MemberCalls:
         return MemberCalls(
-            methods, server.member_id, peers, read_metrics, token=token, address=address, common_name=common_name
+            methods,
+            MemberIdentity(cluster_id=server.cluster_id, member_id=server.member_id),
+            peers,
+            read_metrics,
+            has_v2_keys=has_keys(server.state.v2store),
+            token=token,
+            address=address,
+            common_name=common_name,
         )
 
     def build() -> ASGIApp:

@@ -41,3 +41,8 @@ def test_little_free_space_is_not_worth_it(text: str, is_reached: bool) -> None:
 def test_other_sizes_are_refused(text: str) -> None:
     with pytest.raises(ValueError, match="invalid size"):
         parse_min_free(text)
+
+
+def test_an_endpoint_at_which_two_members_answered_is_a_load_balancer():
+    (problem,) = list_problems([member(1), member(2)._replace(endpoint="host1:2379"), member(3)])
+    assert problem.startswith("several members answer at host1:2379")

@@ -8,12 +8,16 @@ from pathlib import Path
 
 import pytest
 
+from etcdkit.api.dashboard.member_calls import MemberCalls
+from etcdkit.api.dashboard.member_route import MemberAddress
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import silent_logger
+from etcdkit.client.rpc.method import MAINTENANCE_STATUS
 from etcdkit.embed.dashboard import known_hosts, make_peer_channels
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.tls import MemberTls
 from etcdkit.pb import rpc_pb2
+from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.http1.fetch import HttpAnswer, fetch
 from tests.certificates import Authority
 from tests.patience import PATIENCE_SECONDS
@@ -41,7 +45,7 @@ def test_it_can_be_turned_off(tmp_path: Path, setting: str, status: int) -> None
                         headers={"X-Etcd-Dashboard": "1"},
                         timeout_seconds=PATIENCE_SECONDS,
                     )
-                    assert b'"puts":' in answer.body and b"Healthy." in answer.body
+                    assert b'"puts":' in answer.body and b"Healthy:" in answer.body
 
     run(scenario())
 
@@ -80,10 +84,13 @@ def test_other_members_must_have_a_certificate_that_peers_accept(tmp_path: Path,
     async def scenario() -> None:
         log = silent_logger()
         peers = make_peer_channels(MemberTls(asking, log, asyncio.get_running_loop()), log)
-        async with running_services(tmp_path, **asked) as (_, services):
+        async with running_services(tmp_path, **asked) as (server, services):
+            identity = MemberIdentity(cluster_id=server.cluster_id, member_id=7)
+            calls = MemberCalls(None, identity, peers, None, has_v2_keys=False, token="", address="127.0.0.1:1")
             async with served(services.muxes[0]) as client_address, served(services.muxes[1]) as peer_address:
-                member = rpc_pb2.Member(ID=7, peerURLs=[f"https://{peer_address}"])
-                (await peers.connect(member)).close()
+                member = rpc_pb2.Member(ID=server.member_id, peerURLs=[f"https://{peer_address}"])
+                await calls.call(MAINTENANCE_STATUS, rpc_pb2.StatusRequest(), member)
+                (await peers.connect(MemberAddress(member.peerURLs[0], is_peer=True))).close()
                 if change == "untrusted":
                     shutil.copy(Authority(tmp_path, "new").cert, trusted)
                 else:
@@ -93,6 +100,6 @@ def test_other_members_must_have_a_certificate_that_peers_accept(tmp_path: Path,
                 if change == "renamed":
                     authority.issue("stranger").move_to(other)
                 with pytest.raises(EtcdError, match=reason):
-                    await peers.connect(member)
+                    await calls.call(MAINTENANCE_STATUS, rpc_pb2.StatusRequest(), member)
 
     run(scenario())

@@ -25,6 +25,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import MemberIdentity
 
 ResponseT = TypeVar("ResponseT")
 AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
@@ -166,11 +167,8 @@ class Survey:
         """Return why this is no answer of the member; nothing if it is one."""
         if isinstance(found, EtcdError):
             return str(found)
-        if found.header.cluster_id != self._facts.cluster_id:
-            return f"cluster {format_id(found.header.cluster_id)} answers there"
-        if found.header.member_id != each.member.ID:
-            return f"member {format_id(found.header.member_id)} answers there"
-        return ""
+        identity = MemberIdentity(cluster_id=self._facts.cluster_id, member_id=each.member.ID)
+        return identity.describe_mismatch(found.header)
 
     async def _ask(self, each: MemberFacts, call: Awaitable[AnswerT], what: str, *checks: str) -> AnswerT | None:
         """Return the member's answer, or note that the checks lack it."""

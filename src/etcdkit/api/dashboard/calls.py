@@ -25,13 +25,16 @@ class ClusterCalls(Protocol):
         """Whether all calls reach the same member, so that it can answer reads alone without going back in time."""
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
-        """Make one call, if `at` is given to that member."""
+        """Make one call, if `at` is given to that member. Raise WrongMember if only others answer at its addresses."""
 
     def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
         """Send one request, and yield the messages of the answer. Closing the generator ends the call."""
 
     async def read_metrics(self, member: rpc.Member) -> str:
         """Return the text of a member's /metrics; empty if they cannot be reached."""
+
+    async def has_v2_keys(self) -> bool | None:
+        """Return whether the cluster has keys of the v2 API; None if v2 authentication hides that."""
 
 
 def asks_for_login(error: EtcdError) -> bool:

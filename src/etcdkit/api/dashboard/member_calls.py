@@ -18,11 +18,13 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
+from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
 from etcdkit.api.v3.local import LocalMethods, WebOrigin
-from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
 from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls.connection import TlsRefused
 
@@ -35,45 +37,34 @@ NO_TOKEN: Final = b"none"
 
 
 class PeerChannels:
-    """One connection to each of the other members, made when it is first needed."""
+    """One connection to each address of the other members, made when it is first needed."""
 
     def __init__(self, tls_of_peers: MakeContext, tls_of_clients: MakeContext) -> None:
         """The arguments return the TLS settings for peer ports and for client ports."""
         self._tls_of_peers = tls_of_peers
         self._tls_of_clients = tls_of_clients
-        self._channels: dict[int, Channel] = {}  # by the ids of the members
+        self._channels: dict[MemberAddress, Channel] = {}
+        self.last_used: dict[int, MemberAddress] = {}
 
-    async def connect(self, member: rpc.Member) -> Channel:
-        """Return a channel to a member: at its peer port, or else at its client port. Raise EtcdError."""
-        channel = self._channels.get(member.ID)
-        if channel is not None:
-            try:
-                await channel.connect()
-                return channel
-            except EtcdError:
-                del self._channels[member.ID]  # it may have new addresses
-        ways = [(url, self._tls_of_peers) for url in member.peerURLs]
-        ways += [(url, self._tls_of_clients) for url in member.clientURLs]
-        error = EtcdError("the member has no address that the dashboard can use", UNAVAILABLE)
-        for url, make_context in ways:
-            parts = urlsplit(url)
-            if parts.scheme in ("http", "https"):
-                context = make_context() if parts.scheme == "https" else None
-                channel = Channel(parts.netloc, connect_timeout=CONNECT_SECONDS_MAX, ssl_context=context)
-                try:
-                    await channel.connect()
-                except EtcdError as failure:
-                    if isinstance(failure.__cause__, TlsRefused):
-                        raise  # revoked, or with a name that is not allowed: it gets the token at no other port
-                    error = failure
-                else:
-                    return self._keep(member.ID, channel)
-        raise error
-
-    def _keep(self, member_id: int, channel: Channel) -> Channel:
-        """Return the channel to use from now on: another request may have connected meanwhile."""
-        kept = self._channels.setdefault(member_id, channel)
-        if kept is not channel:
+    async def connect(self, address: MemberAddress) -> Channel:
+        """Return a connected channel. Raise EtcdError."""
+        channel = self._channels.get(address)
+        if channel is None:
+            parts = urlsplit(address.url)
+            make_context = self._tls_of_peers if address.is_peer else self._tls_of_clients
+            context = make_context() if parts.scheme == "https" else None
+            channel = Channel(parts.netloc, connect_timeout=CONNECT_SECONDS_MAX, ssl_context=context)
+        try:
+            await channel.connect()
+        except EtcdError as error:
+            if self._channels.get(address) is channel:
+                del self._channels[address]
+            if isinstance(error.__cause__, TlsRefused):
+                # Revoked, or with a name that is not allowed. With this code, it gets the token at no other port.
+                raise EtcdError(error.text, FAILED_PRECONDITION) from error
+            raise
+        kept = self._channels.setdefault(address, channel)
+        if kept is not channel:  # another request has connected meanwhile
             channel.close()
         return kept
 
@@ -89,17 +80,19 @@ class MemberCalls(WebOrigin):
     def __init__(
         self,
         methods: LocalMethods,
-        member_id: int,
+        identity: MemberIdentity,
         peers: PeerChannels,
         read_metrics: Callable[[rpc.Member], Awaitable[str]],
         *,
+        has_v2_keys: bool,
         token: str,
         address: str,
         common_name: str | None = None,
     ) -> None:
         super().__init__("dashboard", address, common_name)
         self._methods = methods
-        self._member_id = member_id
+        self._identity = identity
+        self._has_v2_keys = has_v2_keys
         self._peers = peers
         self._read_metrics = read_metrics
         self._token = token.encode()
@@ -113,16 +106,25 @@ class MemberCalls(WebOrigin):
         return self._token or None if name == b"token" else None
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
-        return await wait_admitted(partial(self._send, target, request.SerializeToString(), at), LIMITED_SECONDS_MAX)
+        if at is None or at.ID == self._identity.member_id:
+            send = partial(self._methods.unary, target.path, request.SerializeToString(), self)
+            return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
+        return await self._route(at).call(target, request)
 
-    async def _send(self, target: Method[Answer], body: bytes, at: rpc.Member | None) -> Answer:
-        if at is None or at.ID == self._member_id:
-            return target.answer.FromString(await self._methods.unary(target.path, body, self))
-        channel = await self._peers.connect(at)
-        return target.answer.FromString(await channel.unary(target.path, body, None, self._fields()))
+    def _route(self, member: rpc.Member) -> MemberRoute:
+        addresses = [MemberAddress(url, is_peer=True) for url in member.peerURLs]
+        addresses += [MemberAddress(url) for url in member.clientURLs]
+        usable = [address for address in addresses if urlsplit(address.url).scheme in ("http", "https")]
+        identity = MemberIdentity(cluster_id=self._identity.cluster_id, member_id=member.ID)
+        return MemberRoute(identity, usable, self._send, self._peers.last_used)
+
+    async def _send(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+        channel = await self._peers.connect(address)
+        send = partial(channel.unary, target.path, request.SerializeToString(), None, self._fields())
+        return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
 
     async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
-        if at is None or at.ID == self._member_id:
+        if at is None or at.ID == self._identity.member_id:
             with self._methods.open(path, self) as own:
                 await own.send(request.SerializeToString())
                 if path != WATCH_PATH:  # a watch would end with its requests
@@ -130,7 +132,8 @@ class MemberCalls(WebOrigin):
                 while (message := await own.receive()) is not None:
                     yield message
             return
-        remote = await (await self._peers.connect(at)).stream(path, self._fields())
+        channel = await self._peers.connect(await self._route(at).locate())
+        remote = await channel.stream(path, self._fields())
         try:
             await remote.write(request.SerializeToString())
             if path != WATCH_PATH:
@@ -142,6 +145,9 @@ class MemberCalls(WebOrigin):
 
     async def read_metrics(self, member: rpc.Member) -> str:
         return await self._read_metrics(member)
+
+    async def has_v2_keys(self) -> bool:
+        return self._has_v2_keys
 
     def _fields(self) -> list[tuple[bytes, bytes]]:
         return [(b"token", self._token or NO_TOKEN)]

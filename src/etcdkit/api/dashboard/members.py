@@ -13,6 +13,7 @@ from etcdkit.api.dashboard.quorum import Voice, after_addition, after_promotion,
 from etcdkit.base.errors import INVALID_ARGUMENT, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import WrongMember
 
 # A member that does not answer within this time counts as down.
 ANSWER_SECONDS_MAX: Final = 2.0
@@ -24,6 +25,7 @@ class _Found(NamedTuple):
     status: rpc.StatusResponse | None
     error: str
     numbers: dict[str, Any]
+    is_unknown: bool = False
 
     @property
     def name(self) -> str:
@@ -31,7 +33,7 @@ class _Found(NamedTuple):
 
     @property
     def voice(self) -> Voice:
-        return Voice(self.name, not self.member.isLearner, self.status is not None)
+        return Voice(self.name, not self.member.isLearner, self.status is not None, self.is_unknown)
 
 
 async def list_members(calls: ClusterCalls) -> Sequence[rpc.Member]:
@@ -69,6 +71,16 @@ async def overview(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
         "after_addition": after_addition(voices)._asdict(),
         "members": [_describe(each, voices, alarms, newest.leader, index) for each in found],
     }
+
+
+async def find_v2_keys(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
+    """Return whether the cluster has v2 keys. Like the overview, this needs a login, but no role."""
+    try:
+        await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())
+    except EtcdError as error:
+        if asks_for_login(error):
+            raise
+    return {"has_keys": await calls.has_v2_keys()}
 
 
 def _describe(
@@ -112,22 +124,26 @@ async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
 
 async def _ask(calls: ClusterCalls, member: rpc.Member) -> _Found:
     """Ask one member for its status and its numbers, at the same time."""
-    (status, error), numbers = await asyncio.gather(_ask_status(calls, member), _read_numbers(calls, member))
-    return _Found(member, status, error, numbers)
+    found: _Found
+    found, numbers = await asyncio.gather(_ask_status(calls, member), _read_numbers(calls, member))
+    # Metrics have no cluster ID, so they may be those of another cluster's member with the same member ID.
+    return found if found.is_unknown else found._replace(numbers=numbers)
 
 
-async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> tuple[rpc.StatusResponse | None, str]:
+async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> _Found:
     if not member.name:
-        return None, "It has not started yet."
+        return _Found(member, None, "It has not started yet.", {})
     try:
         async with asyncio.timeout(ANSWER_SECONDS_MAX):
-            return await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), member), ""
+            return _Found(member, await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), member), "", {})
     except TimeoutError:
-        return None, f"No answer within {ANSWER_SECONDS_MAX:.0f} seconds."
+        return _Found(member, None, f"No answer within {ANSWER_SECONDS_MAX:.0f} seconds.", {})
+    except WrongMember as error:
+        return _Found(member, None, f"Not found at its client URL: {error}.", {}, is_unknown=True)
     except EtcdError as error:
         if asks_for_login(error):
             raise
-        return None, error.text
+        return _Found(member, None, error.text, {})
 
 
 async def _read_numbers(calls: ClusterCalls, member: rpc.Member) -> dict[str, Any]:

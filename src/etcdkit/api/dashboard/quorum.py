@@ -1,7 +1,7 @@
 """The quorum in plain words: how the cluster is, and what a change of its members would mean.
 
-3 voters, all answer     Healthy. One member may fail.
-3 voters, 2 answer       m3 does not answer. The cluster works, but no other member may fail.
+3 voters, all answer     Healthy: tolerates 1 failure
+3 voters, 2 answer       Degraded: m3 does not answer; tolerates 0 more failures
 3 voters, 1 answers      No quorum: ...
 """
 
@@ -14,8 +14,6 @@ GOOD: Final = "good"
 WARN: Final = "warn"
 BAD: Final = "bad"
 
-_NUMBERS: Final = ("No", "One", "Two", "Three", "Four", "Five")
-
 
 class Voice(NamedTuple):
     """A member, as far as the quorum is concerned."""
@@ -23,6 +21,7 @@ class Voice(NamedTuple):
     name: str
     votes: bool
     answers: bool
+    is_unknown: bool = False  # only other members answer at its addresses
 
 
 class Verdict(NamedTuple):
@@ -40,6 +39,12 @@ def judge(members: Sequence[Voice], *, has_leader: bool, alarms: Sequence[str] =
     voters, answering = _count(members)
     silent = [member.name for member in members if not member.answers]
     left = spare(voters, answering)
+    unknown = [member.name for member in members if member.is_unknown]
+    if unknown:
+        text = f"Health unknown: other members answer in place of {_list(unknown)}"
+        if alarms:
+            return Verdict(BAD, f"{text}. Alarm: {_list(alarms)}")
+        return Verdict(WARN, text) if has_leader else Verdict(BAD, f"{text}. No leader is known")
     if left < 0:
         return Verdict(BAD, f"No quorum: {_list(silent)} {_does(silent)} not answer. Nothing can be written.")
     if not has_leader:
@@ -49,12 +54,11 @@ def judge(members: Sequence[Voice], *, has_leader: bool, alarms: Sequence[str] =
     if "NOSPACE" in alarms:
         return Verdict(BAD, "The space quota is used up (alarm NOSPACE). Only reads and deletions work.")
     if silent:
-        return Verdict(
-            WARN, f"{_list(silent)} {_does(silent)} not answer. The cluster works. {_may_fail(left, is_further=True)}"
-        )
+        tolerance = _tolerance(left, is_further=True)
+        return Verdict(WARN, f"Degraded: {_list(silent)} {_does(silent)} not answer; {tolerance}")
     if voters == 1:
-        return Verdict(GOOD, "Healthy. It has only one member: if that fails, nothing works.")
-    return Verdict(GOOD if left else WARN, f"Healthy. {_may_fail(left)}")
+        return Verdict(GOOD, f"Healthy: single voter, {_tolerance(left)}")
+    return Verdict(GOOD if left else WARN, f"Healthy: {_tolerance(left)}")
 
 
 def after_removal(members: Sequence[Voice], removed: Voice) -> Verdict:
@@ -85,7 +89,7 @@ def _after(members: Sequence[Voice]) -> Verdict:
     if left < 0:
         missing = f"{answering} of them answer" if answering != 1 else "only one of them answers"
         return Verdict(BAD, f"{vote}, but {missing}: the cluster loses its quorum, and nothing can be written.")
-    return Verdict(GOOD if left else WARN, f"{vote}. {_may_fail(left)}")
+    return Verdict(GOOD if left else WARN, f"{vote}. The cluster {_tolerance(left)}.")
 
 
 def _count(members: Sequence[Voice]) -> tuple[int, int]:
@@ -93,10 +97,9 @@ def _count(members: Sequence[Voice]) -> tuple[int, int]:
     return len(voters), sum(member.answers for member in voters)
 
 
-def _may_fail(count: int, *, is_further: bool = False) -> str:
-    number = _NUMBERS[count] if count < len(_NUMBERS) else str(count)
-    further = "" if not is_further else "more " if count else "other "
-    return f"{number} {further}{'member' if count < 2 else 'members'} may fail."
+def _tolerance(count: int, *, is_further: bool = False) -> str:
+    failures = "failure" if count == 1 else "failures"
+    return f"tolerates {count} more {failures}" if is_further else f"tolerates {count} {failures}"
 
 
 def _list(names: Sequence[str]) -> str:

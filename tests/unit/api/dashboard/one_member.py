@@ -9,6 +9,7 @@ from typing import Any
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.state.request import proposal as kinds
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import run
@@ -33,8 +34,11 @@ def with_member(folder: Path, scenario: Callable[[MemberCalls], Awaitable[None]]
             for key in keys:
                 await server.service.call(kinds.PUT, rpc.PutRequest(key=key, value=key))
             peers = PeerChannels(no_tls, no_tls)
+            identity = MemberIdentity(cluster_id=server.cluster_id, member_id=server.member_id)
             await scenario(
-                MemberCalls(api.local, server.member_id, peers, read_metrics, token="", address="127.0.0.1:1")
+                MemberCalls(
+                    api.local, identity, peers, read_metrics, has_v2_keys=False, token="", address="127.0.0.1:1"
+                )
             )
             peers.close()
 

@@ -13,6 +13,7 @@ from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import MemberIdentity
 from tests.unit.embed.running_server import running_services
 from tests.unit.embed.test_services import PORTS, served
 from tests.unit.event_loop import run
@@ -32,11 +33,12 @@ async def two_ways(folder: Path) -> AsyncIterator[tuple[MemberCalls, rpc.Member]
     async with running_services(folder, bcrypt_cost=4, **PORTS) as (server, services):
         async with served(services.muxes[2]) as address:
             peers = PeerChannels(no_tls, no_tls)
+            identity = MemberIdentity(cluster_id=server.cluster_id, member_id=7)
             calls = MemberCalls(
-                services._api.local, server.member_id, peers, no_metrics, token="", address="127.0.0.1:1"
+                services._api.local, identity, peers, no_metrics, has_v2_keys=False, token="", address="127.0.0.1:1"
             )
             try:
-                yield calls, rpc.Member(ID=7, peerURLs=[f"http://{address}"])
+                yield calls, rpc.Member(ID=server.member_id, peerURLs=[f"http://{address}"])
             finally:
                 peers.close()
 
@@ -51,7 +53,7 @@ def test_another_member_is_asked_over_its_peer_port(tmp_path: Path) -> None:
                 async with aclosing(calls.stream(method.SNAPSHOT_PATH, rpc.SnapshotRequest(), at)) as messages:
                     sizes.append(len([message async for message in messages]))
             assert sizes[0] == sizes[1] > 0
-            moved = rpc.Member(ID=9, peerURLs=["http://127.0.0.1:1"], clientURLs=other.peerURLs)
+            moved = rpc.Member(ID=other.ID, peerURLs=["http://127.0.0.1:1"], clientURLs=other.peerURLs)
             assert (await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), moved)).leader == own.leader
             with pytest.raises(EtcdError, match="no address that the dashboard can use"):
                 await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), rpc.Member(ID=8))

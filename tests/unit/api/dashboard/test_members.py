@@ -15,7 +15,7 @@ from tests.unit.api.dashboard.one_member import fields, with_member
 def test_a_healthy_member_and_one_that_never_started(tmp_path: Path) -> None:
     async def scenario(calls: MemberCalls) -> None:
         alone = await overview(calls, fields())
-        assert alone["verdict"]["text"].startswith("Healthy. It has only one member")
+        assert alone["verdict"]["text"].startswith("Healthy: single voter")
         (member,) = alone["members"]
         assert (member["name"], member["role"], member["lag"], member["error"]) == ("default", "leader", 0, "")
         assert member["numbers"] == {"puts": 7} and member["size"] > 0 and alone["revision"] == 2

@@ -12,12 +12,12 @@ def members(*, up: int, down: int = 0) -> list[Voice]:
 @pytest.mark.parametrize(
     ("up", "down", "tone", "text"),
     [
-        (3, 0, "good", "Healthy. One member may fail."),
-        (5, 0, "good", "Healthy. Two members may fail."),
-        (2, 0, "warn", "Healthy. No member may fail."),
-        (1, 0, "good", "Healthy. It has only one member: if that fails, nothing works."),
-        (2, 1, "warn", "m3 does not answer. The cluster works. No other member may fail."),
-        (4, 1, "warn", "m5 does not answer. The cluster works. One more member may fail."),
+        (3, 0, "good", "Healthy: tolerates 1 failure"),
+        (5, 0, "good", "Healthy: tolerates 2 failures"),
+        (2, 0, "warn", "Healthy: tolerates 0 failures"),
+        (1, 0, "good", "Healthy: single voter, tolerates 0 failures"),
+        (2, 1, "warn", "Degraded: m3 does not answer; tolerates 0 more failures"),
+        (4, 1, "warn", "Degraded: m5 does not answer; tolerates 1 more failure"),
         (1, 2, "bad", "No quorum: m2 and m3 do not answer. Nothing can be written."),
     ],
 )
@@ -31,9 +31,18 @@ def test_what_is_worse_than_a_missing_member() -> None:
     assert "data differ" in judge(members(up=3), has_leader=True, alarms=["NOSPACE", "CORRUPT"]).text
 
 
+def test_members_behind_a_shared_url_are_neither_healthy_nor_down():
+    found = [*members(up=1), *(Voice(name, votes=True, answers=False, is_unknown=True) for name in "ab")]
+    text = "Health unknown: other members answer in place of a and b"
+
+    assert judge(found, has_leader=True) == ("warn", text)
+    assert judge(found, has_leader=False) == ("bad", f"{text}. No leader is known")
+    assert judge(found, has_leader=True, alarms=["NOSPACE"]) == ("bad", f"{text}. Alarm: NOSPACE")
+
+
 def test_a_removal() -> None:
     three = members(up=3)
-    assert after_removal(three, three[0]) == ("warn", "2 members vote. No member may fail.")
+    assert after_removal(three, three[0]) == ("warn", "2 members vote. The cluster tolerates 0 failures.")
     broken = members(up=2, down=1)
     assert after_removal(broken, broken[2]).tone == "warn", "the one that is down may go"
     assert after_removal(broken, broken[0]).tone == "bad", "a healthy one may not: one of two would be left"
@@ -45,11 +54,14 @@ def test_learners_do_not_count_until_they_vote() -> None:
     learner = Voice("m4", votes=False, answers=True)
     all_four = [*members(up=3), learner]
 
-    assert judge(all_four, has_leader=True).text == "Healthy. One member may fail."
+    assert judge(all_four, has_leader=True).text == "Healthy: tolerates 1 failure"
     assert after_removal(all_four, learner).text == "It does not vote, so the quorum stays as it is."
-    assert after_promotion(all_four, learner).text == "4 members vote. One member may fail."
+    assert after_promotion(all_four, learner).text == "4 members vote. The cluster tolerates 1 failure."
 
 
 def test_a_new_voter_is_down_at_first() -> None:
-    assert after_addition(members(up=3)).text == "Until the new member runs: 4 members vote. No member may fail."
+    assert (
+        after_addition(members(up=3)).text
+        == "Until the new member runs: 4 members vote. The cluster tolerates 0 failures."
+    )
     assert after_addition(members(up=1)).tone == "bad"

@@ -16,8 +16,8 @@ function show(value) {
   return value >= 100 ? Math.round(value).toLocaleString("en") : String(Number(value.toPrecision(2)));
 }
 
-// `lines`: [{ name, color, points }]. Draws the last ten minutes; a gap stays a gap.
-export function chart({ title, unit, least, lines }) {
+// `lines`: [{ name, color, points }]. Draws the last ten minutes; a gap stays a gap. A value above `limit` is marked.
+export function chart({ title, unit, least, lines, limit = Infinity }) {
   const values = lines.flatMap((line) => line.points.map((point) => point[1])).filter((value) => value !== null);
   const top = Math.max(least, ceiling(Math.max(...values, least)));
   const end = Math.max(...lines.flatMap((line) => line.points.map((point) => point[0])), 0);
@@ -35,10 +35,11 @@ export function chart({ title, unit, least, lines }) {
     return svg("path", { d: path, class: `line ${line.color}` });
   });
   const now = lines.map((line) => line.points.at(-1)?.[1] ?? null).filter((value) => value !== null);
+  const isAbove = now.some((value) => value > limit);
   const minutes = Math.max(1, Math.round(span / 60000));
   return el(
     "figure",
-    { class: "chart" },
+    { class: isAbove ? "chart warn" : "chart" },
     el(
       "figcaption",
       {},
@@ -49,8 +50,10 @@ export function chart({ title, unit, least, lines }) {
       "svg",
       { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": title },
       [0, 0.5, 1].map((part) => svg("path", { d: `M0 ${y(top * part)}H${WIDTH}`, class: "grid" })),
+      limit < top && svg("path", { d: `M0 ${y(limit)}H${WIDTH}`, class: "limit" }),
       drawn,
     ),
     el("div", { class: "scale" }, el("span", {}, `last ${minutes} min`), el("span", {}, `scale: 0 to ${show(top)}${unit}`)),
+    isAbove && el("span", { class: "tag warn" }, `above the limit of ${limit}${unit}`),
   );
 }

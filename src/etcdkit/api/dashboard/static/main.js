@@ -27,7 +27,7 @@ const VIEWS = {
   usage: ["Usage", usage],
   top: ["Top", top],
   access: ["Access", access],
-  care: ["Care", care],
+  care: ["Maintenance", care],
 };
 
 // Roles are read through the log: without a quorum, the page opens after this time.

@@ -7,6 +7,7 @@ from etcdkit.base.go_text import SPACES, GoError, parse_uint
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.etcdctl.command.get import is_serializable
 from etcdkit.cli.etcdctl.session import Session
+from etcdkit.pb.rpc_pb2 import MemberListResponse
 
 
 def run_add(session: Session) -> None:
@@ -55,12 +56,16 @@ def chosen_endpoints(session: Session) -> list[str]:
     if not session.flags.boolean("cluster"):
         # As in etcdctl, --endpoints counts even with --discovery-srv. Without it etcdctl asks 127.0.0.1:2379 then.
         return session.flags.strings("endpoints") if session.flags.is_given("endpoints") else session.endpoints
+    return [url for member in fetch_member_list(session).members for url in member.clientURLs]
+
+
+def fetch_member_list(session: Session) -> MemberListResponse:
+    """Return the member list for --cluster."""
     client = session.client()
     try:
-        members = client.cluster.member_list().members
+        return client.cluster.member_list()
     except EtcdError as error:
         raise Exit(ERROR, f"failed to fetch endpoints from etcd cluster member list: {error}") from None
-    return [url for member in members for url in member.clientURLs]
 
 
 def _check_urls(urls: list[str]) -> None:

@@ -11,9 +11,10 @@ from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.key_text import key_text, safe_text
 from etcdkit.cli.common.exits import BAD_ARGS, BAD_FEATURE, ERROR, Exit
-from etcdkit.cli.etcdctl.command.member import chosen_endpoints
+from etcdkit.cli.etcdctl.command.member import chosen_endpoints, fetch_member_list
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.client.rpc.traffic import NO_TOP_TEXT, TRAFFIC_TOP
+from etcdkit.pb.member_identity import MemberIdentity
 from etcdkit.pb.traffic_pb2 import TopRequest, TopResponse, TopRow
 
 FORMATS: Final = ("simple", "table", "json")
@@ -24,24 +25,48 @@ HEADINGS: Final = ("REQUESTS/S", "WRITES/S", "REFUSED/S", "RECEIVED/S", "SENT/S"
 
 def run(session: Session) -> None:
     request = _read_request(session)
-    found: list[tuple[str, TopResponse]] = []
-    endpoints = chosen_endpoints(session)
-    for endpoint in endpoints:
-        client = session.member_client(endpoint)
-        try:
-            found.append((endpoint, client.call(TRAFFIC_TOP, request)))
-        except EtcdError as error:
-            reason = NO_TOP_TEXT if error.code == UNIMPLEMENTED else str(error)
-            session.print_error(safe_text(f"Failed to get the load of endpoint {endpoint} ({reason})") + "\n")
-        finally:
-            client.close()
+    results = [_ask(session, request, endpoints, identity) for endpoints, identity in _list_targets(session)]
+    found = [result for result in results if result is not None]
     if session.format == "json":
         text = json.dumps([_as_json(*each) for each in found], separators=(",", ":")) + "\n"
     else:
         text = "\n".join(_as_text(*each) for each in found)
     sys.stdout.buffer.write(text.encode("utf-8", "surrogateescape"))
-    if len(found) < len(endpoints):
+    if len(found) < len(results):
         raise Exit(ERROR)
+
+
+def _list_targets(session: Session) -> list[tuple[Sequence[str], MemberIdentity | None]]:
+    """Return the endpoints of each member, and with --cluster who must answer there."""
+    if not session.flags.boolean("cluster"):
+        return [([endpoint], None) for endpoint in chosen_endpoints(session)]
+    listed = fetch_member_list(session)
+    return [
+        (member.clientURLs, MemberIdentity(cluster_id=listed.header.cluster_id, member_id=member.ID))
+        for member in listed.members
+        if member.clientURLs
+    ]
+
+
+def _ask(
+    session: Session, request: TopRequest, endpoints: Sequence[str], identity: MemberIdentity | None
+) -> tuple[str, TopResponse] | None:
+    """Return the first endpoint at which the member answers, and its answer; or print why there is none."""
+    failures = []
+    for endpoint in endpoints:
+        client = session.member_client(endpoint)
+        try:
+            top = client.call(TRAFFIC_TOP, request)
+            if identity is not None:
+                identity.check(top.header)
+            return endpoint, top
+        except EtcdError as error:
+            reason = NO_TOP_TEXT if error.code == UNIMPLEMENTED else str(error)
+            failures.append(safe_text(f"Failed to get the load of endpoint {endpoint} ({reason})") + "\n")
+        finally:
+            client.close()
+    session.print_error("".join(failures))
+    return None
 
 
 def _read_request(session: Session) -> TopRequest:

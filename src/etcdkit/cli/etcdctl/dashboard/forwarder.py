@@ -1,23 +1,28 @@
-"""The calls of `etcdctl dashboard`: one client for the cluster, and one for each member that is asked alone.
+"""The calls of `etcdctl dashboard`: one client for the cluster, and one for each address of a member.
 
-A member is reached at the endpoint that was given for it; otherwise, at the address that it advertises.
+A member is reached at the endpoint that was given for it; otherwise, at an address that it advertises.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from google.protobuf.message import Message
 
-from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics
+from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
+from etcdkit.admin.http import NoResponse
+from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
+from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.client import USE_DEFAULT
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.pb.member_identity import MemberIdentity, are_metrics_of
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session
@@ -32,64 +37,84 @@ class Forwarder:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._cluster = session.make_async_client(is_quiet=True)
-        self._members: dict[int, AsyncRpcClient] = {}
-        self._given: dict[int, str] | None = None  # The endpoints by the ids of their members; None: not asked yet.
-        self._looking = asyncio.Lock()
+        self._cluster_id = 0  # of the last member list, from which callers take their members
+        self._clients: dict[str, AsyncRpcClient] = {}  # by endpoint
+        self._given: dict[str, int] = {}  # the member ID at each given endpoint that has answered
+        self._last_used: dict[int, MemberAddress] = {}
 
     @property
     def is_one_member(self) -> bool:
         return len(self._session.endpoints) == 1
 
     async def call(self, target: Method[Answer], request: Message, at: rpc.Member | None = None) -> Answer:
-        client = await self._client_of(at)
-        # It takes as long as the member's data are large.
-        timeout = None if target is method.MAINTENANCE_DEFRAGMENT else USE_DEFAULT
-        return await client.call(target, request, timeout)
+        if at is not None:
+            return await self._route(at).call(target, request)
+        answer = await self._cluster.call(target, request)
+        if isinstance(answer, rpc.MemberListResponse):
+            if answer.header.cluster_id != self._cluster_id:
+                self._given.clear()
+            self._cluster_id = answer.header.cluster_id
+            # Now, so that an endpoint that is down does not use up the time limit of calls to other members.
+            await asyncio.gather(*(self._identify(each) for each in self._session.endpoints if each not in self._given))
+        return answer
 
     async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
-        client = await self._client_of(at)
+        client = self._cluster if at is None else self._client((await self._route(at).locate()).url)
         async with aclosing(client.read_stream(path, request)) as messages:
             async for message in messages:
                 yield message
 
     async def read_metrics(self, member: rpc.Member) -> str:
-        address, context = await self._address_of(member), self._session.ssl_context()
-        try:
-            answer = await asyncio.to_thread(fetch_metrics, address, context, seconds=LOOK_SECONDS_MAX)
-        except NoMetrics:
-            return ""
-        return answer.body.decode(errors="replace")
+        context = self._session.ssl_context()
+        for endpoint in self._endpoints_of(member):
+            try:
+                answer = await asyncio.to_thread(fetch_metrics, endpoint, context, seconds=LOOK_SECONDS_MAX)
+            except NoMetrics:
+                continue
+            text = answer.body.decode(errors="replace")
+            if are_metrics_of(member.ID, text):
+                return text
+        return ""
+
+    async def has_v2_keys(self) -> bool | None:
+        context = self._session.ssl_context()
+        for endpoint in self._session.endpoints:
+            try:
+                answer = await asyncio.to_thread(fetch_page, endpoint, KEYS_PATH, context, seconds=LOOK_SECONDS_MAX)
+            except (NoResponse, OSError):
+                continue
+            return None if answer.status == HTTPStatus.UNAUTHORIZED else lists_keys(answer)
+        raise EtcdError("no endpoint answers HTTP requests", UNAVAILABLE)
 
     async def close(self) -> None:
         """Close all connections."""
-        for client in (self._cluster, *self._members.values()):
+        for client in (self._cluster, *self._clients.values()):
             await client.close()
 
-    async def _client_of(self, member: rpc.Member | None) -> AsyncRpcClient:
-        if member is None:
-            return self._cluster
-        if member.ID not in self._members:
-            address = await self._address_of(member)
-            if not address:
-                raise EtcdError("the member has not started yet", UNAVAILABLE)
-            self._members[member.ID] = self._session.make_async_client([address], is_quiet=True)
-        return self._members[member.ID]
+    def _route(self, member: rpc.Member) -> MemberRoute:
+        addresses = [MemberAddress(endpoint) for endpoint in self._endpoints_of(member)]
+        if not addresses:
+            raise EtcdError("the member has not started yet", UNAVAILABLE)
+        identity = MemberIdentity(cluster_id=self._cluster_id, member_id=member.ID)
+        return MemberRoute(identity, addresses, self._send, self._last_used)
 
-    async def _address_of(self, member: rpc.Member) -> str:
-        async with self._looking:
-            if self._given is None:
-                found = await asyncio.gather(*(self._look(endpoint) for endpoint in self._session.endpoints))
-                self._given = {member_id: endpoint for member_id, endpoint in found if member_id}
-        return self._given.get(member.ID) or (member.clientURLs[0] if member.clientURLs else "")
+    def _endpoints_of(self, member: rpc.Member) -> list[str]:
+        given = [endpoint for endpoint, member_id in self._given.items() if member_id == member.ID]
+        return [*given, *member.clientURLs]
 
-    async def _look(self, endpoint: str) -> tuple[int, str]:
-        """Return which member answers at an endpoint; 0: none."""
-        client = self._session.make_async_client([endpoint], is_quiet=True)
-        try:
+    def _client(self, endpoint: str) -> AsyncRpcClient:
+        if endpoint not in self._clients:
+            self._clients[endpoint] = self._session.make_async_client([endpoint], is_quiet=True)
+        return self._clients[endpoint]
+
+    async def _send(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+        # It takes as long as the member's data are large.
+        timeout = None if target is method.MAINTENANCE_DEFRAGMENT else USE_DEFAULT
+        return await self._client(address.url).call(target, request, timeout)
+
+    async def _identify(self, endpoint: str) -> None:
+        """Note which member answers at a given endpoint, if any does."""
+        with suppress(EtcdError, TimeoutError):
             async with asyncio.timeout(LOOK_SECONDS_MAX):
-                status = await client.call(method.MAINTENANCE_STATUS, rpc.StatusRequest())
-            return status.header.member_id, endpoint
-        except (EtcdError, TimeoutError):
-            return 0, endpoint
-        finally:
-            await client.close()
+                status = await self._client(endpoint).call(method.MAINTENANCE_STATUS, rpc.StatusRequest())
+            self._given[endpoint] = status.header.member_id

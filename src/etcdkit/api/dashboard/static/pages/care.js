@@ -5,12 +5,14 @@ import { confirm, notice, trying } from "../dialog.js";
 import { button, dataTable, el, field } from "../dom.js";
 import { observe, overview, refresh } from "../state.js";
 import { plural, showNumber, showSize } from "../text.js";
+import { v2Banner } from "../v2.js";
 
 const KEPT_REVISIONS = 1000;
 
 export function show(page) {
   const content = el("div", {}, el("p", { class: "soft" }, "Asking all members …"));
-  page.append(el("h1", {}, "Care"), content);
+  page.append(el("h1", {}, "Maintenance"), content);
+  const v2 = v2Banner("The snapshot omits them. To back them up, use", "ETCDCTL_API=2 etcdctl backup");
   let shown = "";
   return observe((state, error) => {
     if (!state || error) return;
@@ -28,7 +30,7 @@ export function show(page) {
     );
     if (now === shown) return;
     shown = now;
-    content.replaceChildren(alarms(state), backup(state), space(state), members(state));
+    content.replaceChildren(alarms(state), backup(state, v2), space(state), members(state));
   });
 }
 
@@ -63,7 +65,7 @@ function alarms(state) {
   );
 }
 
-function backup(state) {
+function backup(state, v2) {
   const running = state.members.filter((member) => !member.error);
   const from = el(
     "select",
@@ -74,14 +76,15 @@ function backup(state) {
     trying(async () => {
       const file = `etcd-${new Date().toISOString().slice(0, 16).replace(/[:T]/g, "-")}.db`;
       const size = await download("snapshot", { member: from.value }, file, (blob) =>
-        blob.size % 512 === 32 ? "" : "The download broke off. Please try again.",
+        blob.size % 512 === 32 ? "" : "The download is incomplete. Please try again.",
       );
       notice(`${file}: ${showSize(size)}.`);
     }),
   );
   return section(
     "Snapshot",
-    "A copy of all keys, users and leases. “etcdutl snapshot restore” makes a new cluster of it.",
+    "A copy of all v3 keys, users and leases. “etcdutl snapshot restore” creates a new cluster from it.",
+    v2,
     el("div", { class: "fields line for-root" }, field("From", from), save),
   );
 }
@@ -95,7 +98,7 @@ function space(state) {
       {},
       el("td", { "data-head": "Member" }, el("strong", {}, member.name)),
       el("td", { "data-head": "Size" }, showSize(member.size)),
-      el("td", { "data-head": "Free inside" }, showSize(free)),
+      el("td", { "data-head": "Reclaimable" }, showSize(free)),
       el(
         "td",
         { class: "end change", "data-head": "" },
@@ -104,7 +107,7 @@ function space(state) {
           () =>
             act({
               title: `Defragment ${member.name}?`,
-              body: `It rewrites ${showSize(member.in_use)}, and a Go etcd answers nothing meanwhile. Do one member after the other, the leader last.`,
+              body: `It rewrites ${showSize(member.in_use)}. An upstream member blocks meanwhile. Defragment one member at a time, the leader last.`,
               label: "Defragment",
               run: () => ask("defragment", { member: member.id }),
               done: `${member.name} is defragmented.`,
@@ -116,8 +119,8 @@ function space(state) {
   });
   return section(
     "Space",
-    "Compaction forgets old versions of keys. Defragmentation then gives the free space back to the disk.",
-    dataTable(["Member", "Size", "Free inside", ""], el("tbody", {}, rows)),
+    "Compaction removes old revisions. Defragmentation then returns the free space to the file system.",
+    dataTable(["Member", "Size", "Reclaimable", ""], el("tbody", {}, rows)),
     el("div", { class: "actions" }, button("Compact …", compact, { class: "change" })),
   );
 }
@@ -133,7 +136,7 @@ function compact() {
   });
   return act({
     title: "Compact the history?",
-    body: `The newest value of each key stays. Older versions can no longer be read, and a program that watches from an older revision must begin anew. The newest revision is ${showNumber(revision)}.`,
+    body: `The newest value of each key stays. Older versions can no longer be read, and a program that watches from an older revision must read its keys again. The newest revision is ${showNumber(revision)}.`,
     input: field("Keep the last revisions", kept),
     label: "Compact",
     run: () => ask("compact", { revision: Math.max(1, revision - Number(kept.value)) }),
@@ -147,6 +150,7 @@ function members(state) {
       "tr",
       {},
       el("td", { "data-head": "Member" }, el("strong", {}, member.name)),
+      el("td", { "data-head": "ID", class: "mono" }, member.id),
       el(
         "td",
         { "data-head": "Role" },
@@ -159,8 +163,8 @@ function members(state) {
   );
   return section(
     "Members",
-    "Writes need more than half of the members that vote. A new member should start as a learner: it votes only when it has all data.",
-    dataTable(["Member", "Role", ""], el("tbody", {}, rows)),
+    "Writes need a quorum: more than half of the voters. Add a member as a learner, and promote it once it has caught up.",
+    dataTable(["Member", "ID", "Role", ""], el("tbody", {}, rows)),
     el("div", { class: "actions" }, button("Add member …", addMember, { class: "change" })),
   );
 }
@@ -174,7 +178,7 @@ function memberActions(member) {
         () =>
           act({
             title: `Make ${member.name} the leader?`,
-            body: "Writes wait for a moment while the leader hands over. The quorum stays as it is.",
+            body: "Writes wait for a moment during the leader transfer. The quorum stays as it is.",
             label: "Make leader",
             run: () => ask("move-leader", { member: member.id }),
             done: `${member.name} leads.`,
@@ -186,14 +190,14 @@ function memberActions(member) {
   if (member.after_promotion) {
     actions.push(
       button(
-        "Let it vote …",
+        "Promote …",
         () =>
           act({
-            title: `Let ${member.name} vote?`,
+            title: `Promote ${member.name} to a voter?`,
             body: `Afterwards ${member.after_promotion.text}`,
-            label: "Let it vote",
+            label: "Promote",
             run: () => ask("promote-member", { member: member.id }),
-            done: `${member.name} votes.`,
+            done: `${member.name} is a voter.`,
           }),
         { class: "small" },
       ),

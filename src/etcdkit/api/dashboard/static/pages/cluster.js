@@ -7,6 +7,8 @@ import { plural, showNumber, showSize } from "../text.js";
 
 // The members are asked one after the other, and entries come meanwhile: that is no lag.
 const LAG_SHOWN = 100;
+// The limit for the p99 of WAL syncs in docs/operate/monitoring.md.
+const SYNC_MS_MAX = 10;
 const COLORS = ["one", "two", "three", "four", "five", "six", "seven"];
 
 export function show(page) {
@@ -38,13 +40,15 @@ function nameInLegend(member) {
 }
 
 function membersTable(members) {
-  const heads = ["Member", "Role", "Version", "Data", "Size", "In use", "Quota"];
+  const heads = ["Member", "ID", "Role", "Version", "Data", "Size", "In use", "Quota"];
   return dataTable(heads, el("tbody", {}, members.map(memberRow)));
 }
 
 function memberRow(member) {
   const isUp = !member.error;
-  const tone = !isUp ? "bad" : member.alarms.length ? "warn" : "good";
+  const isSlow = p99("fsync")(member.id).at(-1)?.[1] > SYNC_MS_MAX;
+  const warnings = isSlow ? [...member.alarms, "slow disk"] : member.alarms;
+  const tone = !isUp ? "bad" : warnings.length ? "warn" : "good";
   const address = member.client_urls[0] ?? member.peer_urls[0] ?? "";
   const name = el(
     "td",
@@ -56,10 +60,11 @@ function memberRow(member) {
       el("div", {}, el("strong", {}, member.name), el("small", {}, address)),
     ),
   );
+  const id = el("td", { "data-head": "ID", class: "mono" }, member.id);
   if (!isUp)
-    return el("tr", {}, name, el("td", { colspan: 6, class: "error", "data-head": "" }, explain(member.error)));
+    return el("tr", {}, name, id, el("td", { colspan: 6, class: "error", "data-head": "" }, explain(member.error)));
   const cells = {
-    Role: [member.role, " ", member.alarms.map((alarm) => el("span", { class: "tag warn" }, alarm))],
+    Role: [member.role, " ", warnings.map((warning) => el("span", { class: "tag warn" }, warning))],
     Version: member.version,
     Data: member.lag > LAG_SHOWN ? `${showNumber(member.lag)} entries behind` : "up to date",
     Size: showSize(member.size),
@@ -70,6 +75,7 @@ function memberRow(member) {
     "tr",
     {},
     name,
+    id,
     Object.entries(cells).map(([head, cell]) => el("td", { "data-head": head }, cell)),
   );
 }
@@ -105,7 +111,7 @@ function drawCharts(members) {
   return [
     chart({ title: "Writes", unit: "/s", least: 10, lines: join(rate("puts", "deletes"), (all) => Math.max(...all)) }),
     chart({ title: "Reads", unit: "/s", least: 10, lines: join(rate("reads"), sum) }),
-    chart({ title: "Disk sync, p99", unit: " ms", least: 5, lines: each(p99("fsync")) }),
+    chart({ title: "Disk sync, p99", unit: " ms", least: 5, limit: SYNC_MS_MAX, lines: each(p99("fsync")) }),
     chart({ title: "Disk commit, p99", unit: " ms", least: 5, lines: each(p99("commit")) }),
   ];
 }

@@ -5,6 +5,7 @@ import { confirm } from "../dialog.js";
 import { button, el, field, icon } from "../dom.js";
 import { maySomeBelow } from "../rights.js";
 import { encodeText, plural, readKey, showKey } from "../text.js";
+import { v2Banner } from "../v2.js";
 import { showFolder } from "./folder.js";
 import { showValue } from "./value.js";
 
@@ -41,6 +42,7 @@ export function show(page, argument, go) {
       "div",
       { class: "list" },
       el("div", { class: "tools" }, search, how),
+      v2Banner("This view shows only v3 keys. To list v2 keys, run", "ETCDCTL_API=2 etcdctl ls -r"),
       list,
       el("footer", {}, create, el("label", {}, "Separator", separator)),
     ),
@@ -144,7 +146,7 @@ async function showRoot(tree) {
     if (error.status === 401) return;
     group.append(el("p", { class: "error" }, error.message));
   }
-  const nothing = session.user ? "There is no key that you may read." : "The store is empty.";
+  const nothing = session.user ? "There is no key that you may read." : "There are no v3 keys.";
   if (!group.children.length) group.append(el("p", { class: "soft pad" }, nothing));
   if (tree.newest === group) tree.list.replaceChildren(group);
 }

@@ -57,7 +57,7 @@ export function show(page, [path, levels], go) {
 
 function summary({ total, revision, is_partial, bytes_with_history: withHistory }) {
   const sum = `${plural(total.keys, "key")} with ${showSize(total.bytes)}`;
-  if (withHistory) return `${sum}, but the store uses ${showSize(withHistory)}: old revisions fill it. Compact it in Care.`;
+  if (withHistory) return `${sum}, but the store uses ${showSize(withHistory)}: old revisions fill it. Compact it in Maintenance.`;
   if (is_partial) return `${sum} that your roles may read. Old revisions are not counted.`;
   return `${sum} at revision ${revision}. Old revisions are not counted.`;
 }

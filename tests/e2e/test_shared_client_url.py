@@ -1,0 +1,86 @@
+"""Members that advertise one client URL, as behind a Kubernetes Service. The first member's port plays the service."""
+
+import asyncio
+import contextlib
+import json
+import subprocess
+import urllib.request
+
+from etcdkit.api.dashboard.fields import Fields
+from etcdkit.api.dashboard.members import overview
+from etcdkit.cli.common.flags import FlagSet
+from etcdkit.cli.etcdctl.dashboard.forwarder import Forwarder
+from etcdkit.cli.etcdctl.session import Session
+from etcdkit.cli.etcdctl.table import ROOT, flags_of
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import clean_environment, free_port
+from tests.reference_cluster import start_reference_cluster
+
+ROLLING = ("defrag", "--cluster", "--rolling")
+
+
+def start(tmp_path, *, has_own_urls):
+    ports = sorted((free_port(), free_port()) for _ in range(3))  # members sort their URLs: the shared one is first
+    urls = [f"http://127.0.0.1:{client}" for client, _ in ports]
+    advertised = [{urls[0], url} if has_own_urls else {urls[0]} for url in urls]
+    flags = [[f"--advertise-client-urls={','.join(each)}"] for each in advertised]
+    return start_reference_cluster(tmp_path, 3, ports=ports, binaries=[ours_binary("etcd")] * 3, own_flags=flags)
+
+
+def ctl(endpoints, *words):
+    command = [ours_binary("etcdctl"), f"--endpoints={endpoints}", f"--command-timeout={PATIENCE_SECONDS}s", *words]
+    return subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=False)
+
+
+def count_defragmentations(cluster):
+    return [member.running.log_path.read_text().count('"defragmenting"') for member in cluster.members]
+
+
+def overview_of(member):
+    request = urllib.request.Request(f"{member.client_url}/dashboard/api/overview", b"{}", {"X-Etcd-Dashboard": "1"})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_SECONDS) as answer:
+        return json.load(answer)
+
+
+def verdict_of_etcdctl(endpoints):
+    async def ask():
+        flags = FlagSet(flags_of([ROOT])).parse([f"--endpoints={endpoints}", f"--command-timeout={PATIENCE_SECONDS}s"])
+        async with contextlib.AsyncExitStack() as stack:
+            forwarder = Forwarder(Session(flags, {}))
+            stack.push_async_callback(forwarder.close)
+            return await overview(forwarder, Fields({}))
+
+    return asyncio.run(ask())["verdict"]["text"]
+
+
+def test_members_are_found_at_their_own_urls(tmp_path):
+    with start(tmp_path, has_own_urls=True) as cluster:
+        first, _, last = cluster.members
+        wait_until(lambda: all(member["numbers"] for member in overview_of(first)["members"]))
+        assert ctl(first.endpoint, *ROLLING).returncode == 0
+        assert count_defragmentations(cluster) == [1, 1, 1]
+        tops = json.loads(ctl(first.endpoint, "top", "--cluster", "-w=json").stdout)
+        assert sorted(top["endpoint"] for top in tops) == sorted(member.client_url for member in cluster.members)
+
+        last.kill()
+
+        degraded = "Degraded: m2 does not answer; tolerates 0 more failures"
+        wait_until(lambda: overview_of(first)["verdict"]["text"] == degraded)
+        assert overview_of(first)["members"][2]["numbers"] == {}
+        wait_until(lambda: verdict_of_etcdctl(cluster.endpoints + "," + last.endpoint) == degraded)
+
+
+def test_members_without_own_urls_are_found_only_among_the_endpoints(tmp_path):
+    with start(tmp_path, has_own_urls=False) as cluster:
+        shared, endpoints = cluster.members[0].endpoint, cluster.endpoints
+        for words in (ROLLING, ("top", "--cluster")):
+            done = ctl(shared, *words)
+            assert done.returncode == 1 and done.stderr.count("answers there") == 2, done.stderr
+        wait_until(lambda: verdict_of_etcdctl(shared) == "Health unknown: other members answer in place of m1 and m2")
+
+        wait_until(lambda: verdict_of_etcdctl(endpoints) == "Healthy: tolerates 1 failure")
+        assert ctl(endpoints, *ROLLING).returncode == 0
+        cluster.members[2].stop()
+        assert ctl(endpoints, *ROLLING, "--command-timeout=2s").returncode == 1
+        assert count_defragmentations(cluster) == [1, 1, 1]
