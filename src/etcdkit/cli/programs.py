@@ -79,7 +79,9 @@ def advice_before(program: str) -> str:
     if sys.platform == "win32":
         return f"{program} {NOT_ON_WINDOWS}"
     if program != "etcdutl" and find_spec(BINDING) is None:
-        return f"{program} needs a compiled installation: install {BUILD_TOOLS}, then run {INSTALL}"
+        from etcdkit.cli.reinstall import describe_reinstall  # its imports would slow down every start
+
+        return f"{program} needs a compiled installation: install {BUILD_TOOLS}, then {describe_reinstall()}"
     if any(find_spec(name) is None for name in SERVER_LIBRARIES):
         return f"{program} needs the libraries of a server: {INSTALL}"
     return ""
