@@ -57,6 +57,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The leader {{ $labels.instance }} sends its heartbeats late: too little processor time."}
+      - alert: EtcdkitScrubOverdue
+        expr: "time() - (etcdkit_scrub_last_success_timestamp_seconds > 0) > 2 * 86400"
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} has not verified its checksums for two days."}
       - alert: EtcdkitDiskSyncSlow
         expr: "histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.5"
         for: 10m
