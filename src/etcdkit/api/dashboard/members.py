@@ -124,10 +124,9 @@ async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
 
 async def _ask(calls: ClusterCalls, member: rpc.Member) -> _Found:
     """Ask one member for its status and its numbers, at the same time."""
-    found: _Found
     found, numbers = await asyncio.gather(_ask_status(calls, member), _read_numbers(calls, member))
     # Metrics have no cluster ID, so they may be those of another cluster's member with the same member ID.
-    return found if found.is_unknown else found._replace(numbers=numbers)
+    return found if found.is_unknown else _Found(member, found.status, found.error, numbers)
 
 
 async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> _Found:

@@ -150,7 +150,7 @@ function members(state) {
       "tr",
       {},
       el("td", { "data-head": "Member" }, el("strong", {}, member.name)),
-      el("td", { "data-head": "ID", class: "mono" }, member.id),
+      el("td", { "data-head": "ID" }, el("span", { class: "mono" }, member.id)),
       el(
         "td",
         { "data-head": "Role" },

@@ -40,7 +40,7 @@ function nameInLegend(member) {
 }
 
 function membersTable(members) {
-  const heads = ["Member", "ID", "Role", "Version", "Data", "Size", "In use", "Quota"];
+  const heads = ["Member", "Role", "Version", "Data", "Size", "In use", "Quota"];
   return dataTable(heads, el("tbody", {}, members.map(memberRow)));
 }
 
@@ -50,6 +50,7 @@ function memberRow(member) {
   const warnings = isSlow ? [...member.alarms, "slow disk"] : member.alarms;
   const tone = !isUp ? "bad" : warnings.length ? "warn" : "good";
   const address = member.client_urls[0] ?? member.peer_urls[0] ?? "";
+  const id = el("span", { class: "mono soft", title: "Member ID" }, member.id);
   const name = el(
     "td",
     {},
@@ -57,14 +58,13 @@ function memberRow(member) {
       "div",
       { class: "name" },
       el("span", { class: `dot ${tone}` }),
-      el("div", {}, el("strong", {}, member.name), el("small", {}, address)),
+      el("div", {}, el("strong", {}, member.name), " ", id, el("small", {}, address)),
     ),
   );
-  const id = el("td", { "data-head": "ID", class: "mono" }, member.id);
   if (!isUp)
-    return el("tr", {}, name, id, el("td", { colspan: 6, class: "error", "data-head": "" }, explain(member.error)));
+    return el("tr", {}, name, el("td", { colspan: 6, class: "error", "data-head": "" }, explain(member.error)));
   const cells = {
-    Role: [member.role, " ", warnings.map((warning) => el("span", { class: "tag warn" }, warning))],
+    Role: el("span", {}, member.role, " ", warnings.map((warning) => el("span", { class: "tag warn" }, warning))),
     Version: member.version,
     Data: member.lag > LAG_SHOWN ? `${showNumber(member.lag)} entries behind` : "up to date",
     Size: showSize(member.size),
@@ -75,7 +75,6 @@ function memberRow(member) {
     "tr",
     {},
     name,
-    id,
     Object.entries(cells).map(([head, cell]) => el("td", { "data-head": head }, cell)),
   );
 }
