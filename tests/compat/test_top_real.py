@@ -53,7 +53,7 @@ def test_gos_etcd_gets_a_clear_message(tmp_path, capfd):
     with start_reference_etcd(tmp_path) as member, pytest.raises(Exit):
         etcdctl([f"--endpoints={member.endpoint}", "top"])
 
-    assert "does not count its load by client: Go's etcd" in capfd.readouterr().err
+    assert "does not count its load by client: upstream etcd" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize("word", ["--depth=0", "--depth=5", "--limit=-1", "--sort-by=name", "-w=fields", "prefix"])

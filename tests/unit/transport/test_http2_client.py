@@ -15,6 +15,7 @@ from tests.unit.transport.pair import Pair, Recorder
 
 HEAD = wire.headers(1, wire.field(b":status", b"200"))
 TRAILERS = wire.headers(1, wire.field(b"grpc-status", b"0"), end=True)
+REFUSED = wire.frame(wire.RST_STREAM, 0, 1, struct.pack(">I", 7))
 
 
 def body(data):
@@ -82,6 +83,17 @@ def test_only_calls_after_the_last_accepted_stream_count_as_not_sent(http2):
     assert [never_processed(call) for call in (accepted, ignored)] == [False, True]
 
 
+def test_a_request_that_has_not_left_completely_counts_as_not_sent(http2):
+    pair = Pair()
+    half_sent, sent = pair.start(bytes(1_000_000)), pair.start(None)
+    pair.client_endpoint.flush()
+    pair.client.data_received(REFUSED)
+    queued = pair.start(b"x")
+    pair.client.connection_lost(None)
+
+    assert [never_processed(call) for call in (half_sent, sent, queued)] == [True, False, True]
+
+
 def test_a_response_may_arrive_byte_by_byte_around_a_goaway(http2):
     frames = HEAD + body(b"\0\0") + goaway(1) + body(b"\0\0\2ok") + TRAILERS
     assert unary_result(call_answered_with(*(bytes([byte]) for byte in frames))) == b"ok"
@@ -104,6 +116,9 @@ BAD_RESPONSES = {
     "no trailers": (HEAD + wire.data(1, wire.message(b"a")), INTERNAL),
     "no status": (TRAILERS, INTERNAL),
     "status of a proxy": (wire.headers(1, wire.field(b":status", b"503"), end=True), UNAVAILABLE),
+    "page of a proxy": (wire.headers(1, wire.field(b":status", b"502")) + wire.data(1, b"<html></html>"), UNAVAILABLE),
+    "refused stream": (REFUSED, UNAVAILABLE),
+    "refused stream below a GOAWAY": (goaway(1) + REFUSED, UNAVAILABLE),
     "HTTP/1.1": (b"HTTP/1.1 400 Bad Request\r\n\r\n", UNAVAILABLE),
     "short GOAWAY": (wire.frame(wire.GOAWAY, 0, 0, bytes(4)), UNAVAILABLE),
 }

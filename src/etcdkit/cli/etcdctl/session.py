@@ -199,7 +199,8 @@ class Session(CommandSession):
         try:
             return kind(
                 endpoints,
-                dial_timeout=self.dial_seconds,
+                # As upstream, a command uses any connection that is ready within its own timeout.
+                dial_timeout=max(self.dial_seconds, self.command_seconds),
                 command_timeout=self.command_seconds if has_time_limit else None,
                 ssl_context=self.ssl_context(side),
                 server_name="" if side else self._server_name,

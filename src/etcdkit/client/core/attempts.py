@@ -1,9 +1,10 @@
 """The retry budget of one call, stream or keep-alive: which failures are retried, and after which pause.
 
-A write is retried only if it was certainly not carried out. A quorum of the endpoints is tried before the first pause.
+A write is retried only if it was certainly not carried out. A request that was never sent is retried until its
+deadline. A quorum of the endpoints is tried before the first pause.
 
-Unlike etcd's client, this one does not retry a write that the member has cancelled (it may have been applied), goes on
-with a watch whose member has no leader, and ends a keep-alive that is refused for good.
+Unlike etcd's client, this one does not retry a write that was cancelled or reset (it may have been applied), goes on
+with a watch that was cancelled or whose member has no leader, and ends a keep-alive that is refused for good.
 
 Upstream: client/v3/retry.go, retry_interceptor.go, isHaltErr in client.go, recvKeepAliveLoop in lease.go.
 """
@@ -14,7 +15,7 @@ from math import inf
 from typing import Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
-from etcdkit.client.core.failure import NEEDS_LOGIN, Failure, classify, timeout_error
+from etcdkit.client.core.failure import NEEDS_LOGIN, Failure, classify, is_routine, timeout_error
 
 # As in etcd's client: after so many failures on so many endpoints, a call will not succeed.
 ATTEMPTS_MAX: Final = 100
@@ -43,14 +44,16 @@ RECONNECT_SECONDS_MAX: Final = 2.0
 
 # What is attempted. READ also stands for idempotent writes.
 WRITE, READ, WATCH, KEEP_ALIVE = "write", "read", "watch", "keep-alive"
+# A call that its sender retries, or not: only `wait_for_limits` applies.
+ONCE: Final = "once"
 RETRIED: Final = {
     Failure.NOT_SENT: (WRITE, READ, WATCH, KEEP_ALIVE),
-    Failure.NO_LEADER: (READ, WATCH, KEEP_ALIVE),  # see also `needs_leader`
+    Failure.NO_LEADER: (READ, WATCH, KEEP_ALIVE),  # see also `require_leader`
     Failure.LEARNER: (WRITE, READ, WATCH, KEEP_ALIVE),
     Failure.UNAVAILABLE: (READ, WATCH, KEEP_ALIVE),
     Failure.INTERNAL: (WATCH, KEEP_ALIVE),
     Failure.TIMED_OUT: (READ, WATCH, KEEP_ALIVE),
-    Failure.CANCELED: (READ, KEEP_ALIVE),
+    Failure.CANCELED: (READ, WATCH, KEEP_ALIVE),
     Failure.STALE_TOKEN: (WRITE, READ, WATCH, KEEP_ALIVE),
     Failure.AUTH_CHANGED: (WRITE, READ, WATCH, KEEP_ALIVE),
     Failure.RATE_LIMITED: (WRITE, READ, KEEP_ALIVE),
@@ -75,11 +78,46 @@ class Attempts:
         self.failures = 0
         self.refusals = 0  # those failures that were refused tokens
         self._leaderless = 0  # these count against the deadline only: an election may take any number of attempts
+        self._unsent = 0  # these, too
+        self._is_read_only = False
+        self._limited_until = -inf
+        self._timeout: float | None = None
+
+    def require_leader(self, *, is_read_only: bool = False) -> None:
+        """Fail over from a member without a leader. The only member may as well hold the write."""
+        self.needs_leader = self.endpoints > 1
+        self._is_read_only = is_read_only
+
+    def wait_for_limits(self, seconds: float, now: float) -> None:
+        """For so long, retry after "too many requests", each time with the whole timeout."""
+        self._limited_until = now + seconds
+        self._timeout = None if self.deadline is None else self.deadline - now
+
+    def note_hedged(self) -> None:
+        """An attempt has gone to several members; its error will be that of only one."""
+        self.is_unsent = False
+
+    def is_expected(self, error: EtcdError, now: float) -> bool:
+        """Return whether this failure is a normal part of the call, and so not worth a warning."""
+        kind = classify(error)
+        if kind is Failure.RATE_LIMITED:
+            return now < self._limited_until
+        return self.needs_leader if kind is Failure.NO_LEADER else is_routine(error)
 
     def after(self, error: EtcdError, now: float, chance: float = 0.5) -> float | EtcdError:
         """Return the pause before the next attempt, or the error to raise. `chance` is a random number in [0, 1)."""
         kind = classify(error)
         left = inf if self.deadline is None else self.deadline - now
+        if kind is Failure.RATE_LIMITED and now < self._limited_until:
+            if self._timeout is not None:
+                self.deadline = now + LIMITED_PAUSE_SECONDS + self._timeout
+            return LIMITED_PAUSE_SECONDS
+        if is_routine(error) and self._use in (WRITE, READ) and left > 0:
+            self._unsent += 1
+            return 0.0 if self._unsent == 1 else _pause_seconds(self._unsent, self.endpoints, chance)
+        if kind is Failure.NO_LEADER and self.needs_leader and self._is_read_only:
+            self.needs_leader = False  # serializable reads work without one
+            return 0.0
         if kind is Failure.NO_LEADER and self.needs_leader:
             self._leaderless += 1
             backoff = min(self._leaderless / self.endpoints, ELECTION_BACKOFF_MAX)

@@ -10,8 +10,8 @@ from typing import Final
 
 from etcdkit.base import errors as etcd
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.errors import LeaseLost, NotSent, OutcomeUnknown, Unreachable
-from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT, NO_TRAILERS_TEXT
+from etcdkit.client.errors import Closed, LeaseLost, NotSent, OutcomeUnknown, Unreachable
+from etcdkit.transport.grpc.client_call import NEVER_SENT_TEXT, NO_TRAILERS_TEXT, RESET_TEXT
 
 DEADLINE_TEXT: Final = "context deadline exceeded"
 CANCELED_TEXT: Final = "context canceled"
@@ -24,10 +24,10 @@ class Failure(Enum):
     NOT_SENT = auto()
     NO_LEADER = auto()
     LEARNER = auto()
-    UNAVAILABLE = auto()  # the member or its connection was lost
-    INTERNAL = auto()  # for example, the stream was reset
+    UNAVAILABLE = auto()  # the member, its connection or the stream was lost
+    INTERNAL = auto()  # for example, the response was cut off
     TIMED_OUT = auto()
-    CANCELED = auto()  # by the member
+    CANCELED = auto()  # by the member or a proxy
     STALE_TOKEN = auto()
     AUTH_CHANGED = auto()  # users or roles have changed since the login, or since the permission check
     RATE_LIMITED = auto()
@@ -66,16 +66,27 @@ _BY_CODE: Final = {
 
 def classify(error: EtcdError) -> Failure:
     """Return the kind of a gRPC status, or of the client's error for it."""
-    if error.reason == CLOSED_REASON or isinstance(error, LeaseLost):
+    if CLOSED_REASON in (error.reason, error.text) or isinstance(error, (Closed, LeaseLost)):
         return Failure.FINAL
     # Some methods of 3.5 begin their texts with "auth:".
     text = status_text(error.text).replace("auth:", "etcdserver:", 1)
-    return _BY_TEXT.get(text) or _BY_CODE.get(error.code, Failure.OTHER)
+    if text in _BY_TEXT:
+        return _BY_TEXT[text]
+    if error.is_unsent and error.code == etcd.UNAVAILABLE:
+        return Failure.NOT_SENT
+    if text.startswith(RESET_TEXT):  # a proxy may report a lost member with any code
+        return Failure.UNAVAILABLE
+    return _BY_CODE.get(error.code, Failure.OTHER)
+
+
+def is_routine(error: EtcdError) -> bool:
+    """Return whether the call only needs a new connection. That is no fault: nginx asks for one every 1,000 calls."""
+    return error.is_unsent and error.text == NEVER_SENT_TEXT
 
 
 def is_transient(error: EtcdError) -> bool:
     """Return whether a read or a watch may succeed later, without anything being changed."""
-    return classify(error) in (*MEMBER_FAULTS, Failure.INTERNAL)
+    return classify(error) in (*MEMBER_FAULTS, Failure.INTERNAL, Failure.CANCELED)
 
 
 def status_text(text: str) -> str:

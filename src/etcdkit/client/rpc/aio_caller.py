@@ -28,8 +28,8 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED, AuthNotEnabled, EtcdError
 from etcdkit.base.version import VERSION
-from etcdkit.client.core.attempts import LIMITED_PAUSE_SECONDS, READ, WRITE, Attempts, reconnect_seconds
-from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, with_reason
+from etcdkit.client.core.attempts import READ, WRITE, Attempts, reconnect_seconds
+from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, is_routine, with_reason
 from etcdkit.client.core.token import Token
 from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors, method
@@ -132,22 +132,16 @@ class AsyncCaller:
         can_log_in = self.has_user and target is not method.AUTH_AUTHENTICATE
         use = READ if target.repeatable else WRITE
         attempts = Attempts(use, endpoints, self.deadline(timeout), can_log_in=can_log_in)
-        attempts.needs_leader = target.needs_leader and endpoints > 1  # the only member may as well hold the write
-        limited_until = monotonic() + self.limited_seconds if self.limited_seconds else 0.0
+        if target.needs_leader:
+            attempts.require_leader(is_read_only=isinstance(request, rpc.TxnRequest) and is_read_only(request))
+        if self.limited_seconds:
+            attempts.wait_for_limits(self.limited_seconds, monotonic())
         while True:
             try:
                 return target.answer.FromString(await self._attempt(target, body, attempts))
             except EtcdError as error:
-                kind = classify(error)
-                if kind is Failure.RATE_LIMITED and monotonic() < limited_until:
-                    await self.pool.pause(LIMITED_PAUSE_SECONDS, None)
-                    attempts.deadline = self.deadline(timeout)
-                    continue
-                if not (kind is Failure.NO_LEADER and attempts.needs_leader):
+                if not attempts.is_expected(error, monotonic()):
                     self.tell(attempts.failures, error)
-                elif isinstance(request, rpc.TxnRequest) and is_read_only(request):
-                    attempts.needs_leader = False  # serializable reads work without one
-                    continue
                 await self.pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
 
     async def open_stream(
@@ -161,7 +155,16 @@ class AsyncCaller:
         if renews_token:
             self._login.drop(self._login.token)
         connection, token = await self._prepare(deadline)
-        stream = await connection.channel.stream(path, call_metadata(token, needs_leader=needs_leader))
+        channel = connection.channel
+        # async only
+        patience = self.patience_seconds if len(self.health.endpoints) > 1 else inf
+        try:
+            channel = await connection.wait_stream_channel(min(monotonic() + patience, deadline or inf))
+        except EtcdError as error:
+            self.note_failure(connection, error)
+            raise
+        # end
+        stream = await channel.stream(path, call_metadata(token, needs_leader=needs_leader))
         self._streams[stream] = connection, token
         return stream
 
@@ -232,7 +235,7 @@ class AsyncCaller:
     def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
-        if (kind := classify(error)) in MEMBER_FAULTS:
+        if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error):
             self.health.note_failure(connection.place, error)
         if kind is Failure.TIMED_OUT:
             connection.doubt()
@@ -294,7 +297,7 @@ class AsyncCaller:
         if answer is None:
             from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
 
-            attempts.is_unsent = False  # the error is that of only one of its calls
+            attempts.note_hedged()
             read = AsyncHedgedRead(self, target.path, body, deadline, patience)
             try:
                 answer = await read.finish(connection, call, metadata)
@@ -321,11 +324,12 @@ class AsyncCaller:
         rounds, token, was_connected = 0, self._login.token, self._was_connected
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
-            ready = self.pool.find_ready(at)
+            ready = self.pool.find_ready(at, deadline)
             if ready is not None:
                 return ready
             # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
-            is_only = is_call and not any(map(self.pool.find_ready, range(len(self.health.endpoints))))
+            places = range(len(self.health.endpoints))
+            is_only = is_call and not any(self.pool.find_ready(place, deadline) for place in places)
             found = await self.pool.dial(at, deadline)
             if isinstance(found, AsyncConnection):
                 if found.place == at or rounds:  # another one may have been connected all the time

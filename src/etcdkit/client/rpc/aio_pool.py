@@ -1,4 +1,4 @@
-"""The connections of the asynchronous client, one for each endpoint, and its ways to wait. `pool` is its twin."""
+"""The connections of the asynchronous client, and its ways to wait. `pool` is its twin."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ import os
 import time
 from collections.abc import AsyncGenerator, Collection
 from contextlib import suppress
-from typing import Protocol
+from functools import partial
+from math import inf
+from typing import Final, Protocol
 from weakref import WeakSet
 
 from etcdkit.base.errors import EtcdError
@@ -17,6 +19,13 @@ from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.channel import Channel, ClientStream
+from etcdkit.transport.grpc.client_call import never_sent
+
+# A server limits the streams of a connection (HAProxy: 100), and h2 visits all of them for each call. So the channel of
+# the unary calls takes only a few watches and keep-alives, and only a share of that limit.
+SHARED_STREAMS_MAX: Final = 32
+SHARED_FRACTION: Final = 0.5
+OVERFLOW_STREAMS_MAX: Final = 1000
 
 
 class Closable(Protocol):
@@ -24,14 +33,15 @@ class Closable(Protocol):
 
 
 class AsyncConnection:
-    """One endpoint and its channel. `place`: where it stands in the client's list."""
+    """One endpoint and its channel, with overflow channels for streams. `place`: its index in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel")
+    __slots__ = ("place", "endpoint", "channel", "_new_channel", "_overflow", "_dials")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
         self.endpoint = endpoint
-        self.channel = Channel(
+        self._new_channel = partial(
+            Channel,
             endpoint.address,
             connect_timeout=dialing.seconds_max,
             ssl_context=dialing.ssl_context(endpoint),
@@ -39,6 +49,36 @@ class AsyncConnection:
             keepalive=dialing.keepalive,
             response_bytes_max=dialing.response_bytes_max,
         )
+        self.channel = self._new_channel()
+        self._overflow: list[Channel] = []
+        self._dials: dict[Channel, asyncio.Task[BaseException | None]] = {}
+
+    async def wait_stream_channel(self, until: float) -> Channel:
+        """Return a connected channel with room for a stream, which must start at once. Raise EtcdError."""
+        if not self.channel.is_connected:
+            raise never_sent()
+        if self.channel.has_room(SHARED_STREAMS_MAX, SHARED_FRACTION):
+            return self.channel
+        at = 0
+        while True:
+            if at == len(self._overflow):
+                self._overflow.append(self._new_channel())
+            channel = self._overflow[at]
+            if not channel.is_connected:
+                await self._wait_connected(channel, until)
+            if channel.has_room(OVERFLOW_STREAMS_MAX):
+                return channel
+            at += 1
+
+    def close(self) -> None:
+        for dial in self._dials.values():
+            dial.cancel()
+        for channel in (self.channel, *self._overflow):
+            channel.close()
+
+    def drop_if_idle(self) -> None:
+        for channel in (self.channel, *self._overflow):
+            channel.drop_if_idle()
 
     def doubt(self) -> None:
         """A call had no answer in time: the server may hang, so it must answer a ping."""
@@ -54,6 +94,27 @@ class AsyncConnection:
     def dial_error(self, cause: BaseException | None) -> EtcdError:
         return errors.dial_error(self.endpoint.shown, self.endpoint.network, cause)
 
+    async def _wait_connected(self, channel: Channel, until: float) -> None:
+        """The attempt outlasts a caller that fails over, so that a slow handshake completes, too."""
+        dial = self._dials.get(channel)
+        if dial is None or dial.done():
+            dial = self._dials[channel] = asyncio.create_task(_try_connect(channel))
+        await asyncio.wait({dial}, timeout=None if until == inf else until - time.monotonic())
+        if dial.cancelled():
+            raise never_sent()
+        if not channel.is_connected:
+            cause = dial.result() if dial.done() else TimeoutError()
+            raise never_sent() if cause is None else self.dial_error(cause)
+
+
+async def _try_connect(channel: Channel) -> BaseException | None:
+    """Return why the channel could not connect."""
+    try:
+        await channel.connect()
+    except EtcdError as error:
+        return error.__cause__
+    return None
+
 
 class AsyncPool:
     """Belongs to one event loop, whose tasks share it."""
@@ -66,8 +127,8 @@ class AsyncPool:
         self._finalizer: AsyncGenerator[None, None] | None = None
         self.authenticating = asyncio.Lock()
 
-    def find_ready(self, at: int) -> AsyncConnection | None:
-        """Return the connection of a place if it is connected."""
+    def find_ready(self, at: int, deadline: float | None = None) -> AsyncConnection | None:
+        """Return the connection of a place if it is connected. Unlike its twin, this never waits."""
         connection = self._connections[at]
         return connection if connection is not None and connection.channel.is_connected else None
 
@@ -110,7 +171,7 @@ class AsyncPool:
             watcher.close()
         for connection in self._connections:
             if connection is not None:
-                connection.channel.close()
+                connection.close()
         finalizer, self._finalizer = self._finalizer, None
         if finalizer is not None:
             await finalizer.aclose()
@@ -131,4 +192,4 @@ async def _drop_with_loop(connections: list[AsyncConnection | None]) -> AsyncGen
     finally:
         for connection in connections:
             if connection is not None and pid == os.getpid():
-                connection.channel.drop_if_idle()
+                connection.drop_if_idle()

@@ -14,7 +14,7 @@ from etcdkit.base.errors import CANCELED, CODE_NAMES, DEADLINE_EXCEEDED, INVALID
 from etcdkit.client.core.failure import CANCELED_TEXT, CLOSED_REASON, RPC_PREFIX, find_class, timeout_error, with_reason
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.transport.dial.reasons import grpc_dial_text, handshake_reason, is_from_openssl
-from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT
+from etcdkit.transport.grpc.client_call import CONNECTION_LOST_TEXT, RESET_TEXT
 
 # The error of the first call if a client has no endpoints.
 NO_ENDPOINTS_TEXT: Final = "etcdclient: no available endpoints"
@@ -49,6 +49,8 @@ def call_reason(error: EtcdError, address: str) -> str:
     """Return in plain words why a call at `address` has failed; nothing if the server has said it."""
     if error.code == DEADLINE_EXCEEDED:
         return f"no answer in time from {address}"
+    if error.text.startswith(RESET_TEXT):
+        return f"{error.text}, from {address}"
     return f"connection lost: {address}" if error.text == CONNECTION_LOST_TEXT else ""
 
 

@@ -8,19 +8,20 @@ from time import monotonic
 from typing import TypeVar
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.core.attempts import LIMITED_PAUSE_SECONDS
-from etcdkit.client.core.failure import Failure, classify
+from etcdkit.client.core.attempts import ONCE, Attempts
 
 Result = TypeVar("Result")
 
 
 async def wait_admitted(send: Callable[[], Awaitable[Result]], seconds: float) -> Result:
     """Return the answer of `send`. Raise its errors; "too many requests" only after `seconds`."""
-    deadline = monotonic() + seconds
+    attempts = Attempts(ONCE, 1, None, can_log_in=False)
+    attempts.wait_for_limits(seconds, monotonic())
     while True:
         try:
             return await send()
         except EtcdError as error:
-            if classify(error) is not Failure.RATE_LIMITED or monotonic() >= deadline:
+            pause = attempts.after(error, monotonic())
+            if isinstance(pause, EtcdError):
                 raise
-        await asyncio.sleep(LIMITED_PAUSE_SECONDS)
+        await asyncio.sleep(pause)

@@ -48,21 +48,22 @@ class Connection:
         """A call had no answer in time: the server may hang, so it must answer a ping before the next call."""
         self._is_doubtful = True
 
-    def is_ready(self) -> bool:
+    def is_ready(self, deadline: float | None = None) -> bool:
         """Return whether it is connected, as far as can be known."""
         if self._is_doubtful:
             self._is_doubtful = False
-            self.channel.check_alive(ANSWER_SECONDS)
+            left = inf if deadline is None else deadline - time.monotonic()
+            self.channel.check_alive(min(ANSWER_SECONDS, left / 2))  # the rest is for another connection
         now = time.monotonic()
         if now - self._used_at > IDLE_SECONDS:
             self._notice_loss()
         self._used_at = now
         return self.channel.is_connected
 
-    def attempts(self) -> Iterator[Attempt]:
+    def attempts(self, deadline: float | None) -> Iterator[Attempt]:
         """Yield the attempts to connect. They wait for the server's first bytes: without these, a call that is lost
         with the connection could have been executed, and could not be repeated."""
-        self.is_ready()
+        self.is_ready(deadline)
         yield from self.channel.attempts(waits_for_server=True)
 
     def dial_error(self, cause: Exception) -> EtcdError:
@@ -91,16 +92,16 @@ class Pool:
         self._is_over = False  # set by `interrupt`
         self.authenticating = nullcontext()  # one thread needs no lock
 
-    def find_ready(self, at: int) -> Connection | None:
+    def find_ready(self, at: int, deadline: float | None = None) -> Connection | None:
         """Return the connection of a place if it is connected."""
         connection = self._connections[at]
-        return connection if connection is not None and not self._is_over and connection.is_ready() else None
+        return connection if connection is not None and not self._is_over and connection.is_ready(deadline) else None
 
     def dial(self, first: int, deadline: float | None, without: Collection[int] = ()) -> Connection | EtcdError | None:
         """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""
         connections = (self._connection(at) for at in self._health.order(first, without))
         race: Race[Connection] = Race(self._dialing.seconds_max, self._health.stagger_seconds(deadline))
-        attempts = ((connection, attempt) for connection in connections for attempt in connection.attempts())
+        attempts = ((connection, attempt) for connection in connections for attempt in connection.attempts(deadline))
         winner = race.run(attempts, inf if deadline is None else deadline, self._check_open)
         self._check_open()
         error = None

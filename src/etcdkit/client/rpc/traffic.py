@@ -9,4 +9,4 @@ from etcdkit.pb import traffic_pb2
 
 TRAFFIC_TOP: Final = method_of("Traffic/Top", traffic_pb2.TopResponse)
 # What the code UNIMPLEMENTED means for this method.
-NO_TOP_TEXT: Final = "it does not count its load by client: Go's etcd, proxies and older versions of etcdkit do not"
+NO_TOP_TEXT: Final = "it does not count its load by client: upstream etcd, proxies and older etcdkit releases do not"

@@ -11,7 +11,8 @@ Rules
   * It may have any number of streams and unary calls open: the call that waits reads the socket for all of them, and
     messages for the others queue in their streams (a full stream closes its window).
   * It connects with the first call, and again after the connection was lost; calls in flight then fail with
-    UNAVAILABLE. After a GOAWAY they go on, until a new call replaces the connection.
+    UNAVAILABLE. After a GOAWAY they go on, until a new call replaces the connection. No call is retried here.
+  * A call's deadline also limits connecting and sending. If it passes while sending, the connection is closed.
   * The addresses of a name are tried side by side (`race`).
   * With `keepalive`, a call that waits pings the server, and a server that does not answer counts as lost.
   * Must not import asyncio, uvloop or anything that does.
@@ -60,10 +61,18 @@ class _SocketTransport:
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
         self.closed = False
+        # Of the latest request. After it, and while connecting, a write succeeds only if it need not wait.
+        self.deadline: float | None = 0.0
 
     def write(self, data: bytes) -> None:
-        if not self.closed:
-            self._sock.sendall(data)
+        # Not `sendall`: with TLS, its timeout starts again for each record.
+        rest: bytes | memoryview = data
+        while not self.closed:
+            self._sock.settimeout(None if self.deadline is None else max(self.deadline - monotonic(), 0.0))
+            sent = self._sock.send(rest)
+            if sent == len(rest):
+                return
+            rest = memoryview(rest)[sent:]
 
     def close(self) -> None:
         self.closed = True
@@ -138,6 +147,7 @@ class BlockingStream:
     def write(self, message: bytes) -> None:
         """Send a message; wait while the server's window is full."""
         call = self._running_call()
+        call.session.transport.deadline = None
         self._above_mark = not call.write(message)
         self._channel.push()
         while self._above_mark and not self._over:
@@ -265,13 +275,6 @@ class BlockingChannel:
         deadline = None if timeout is None else monotonic() + timeout
         call = BlockingCall(self, path, message, deadline, metadata)
         call.wait()
-        if client_call.never_processed(call.stream):
-            self.close()
-            try:
-                call = BlockingCall(self, path, message, deadline, metadata)
-            except EtcdError as error:  # The server has stopped. Even a write may be retried at another one.
-                raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE) from error
-            call.wait()
         return client_call.unary_result(call.stream)
 
     def begin(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> BlockingCall:
@@ -337,8 +340,10 @@ class BlockingChannel:
     ) -> Http2Stream:
         """Start a call, on a new connection if this one has used up its stream ids."""
         while True:
-            self.connect()
+            if not self.is_connected:
+                self.connect(None if deadline is None else deadline - monotonic())
             assert self._session is not None
+            self._session.transport.deadline = deadline
             fields = metadata if deadline is None else client_call.with_timeout(metadata, deadline - monotonic())
             try:
                 return self._session.request(path, fields, handler, message, deadline or 0.0)
@@ -355,7 +360,7 @@ class BlockingChannel:
         try:
             self._endpoint.flush()
         except OSError:
-            self.close()
+            self._close_broken()
         except BaseException:
             # From a signal handler, such as Ctrl-C. Half a frame may be sent: the next bytes would become its rest.
             self.close()
@@ -375,10 +380,14 @@ class BlockingChannel:
         except _DeadlinePassed:
             raise TimeoutError from None
         except OSError:
-            self.close()
+            self._close_broken()
         except BaseException:
             self.close()  # as in `push`: bytes may have been read, and not dispatched
             raise
+
+    def _close_broken(self) -> None:
+        self._endpoint.expire(monotonic())  # a call that ran out of time while sending reports its deadline
+        self.close()
 
     def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
@@ -394,8 +403,6 @@ class BlockingChannel:
             except TimeoutError as error:
                 if error.errno is not None:  # The kernel's ETIMEDOUT, not the limit set above.
                     raise
-            finally:
-                sock.settimeout(None)
             if keepalive is not None:
                 keepalive.check(self._endpoint)
                 self._endpoint.flush()
@@ -433,7 +440,6 @@ class BlockingChannel:
             session.connection_made(_SocketTransport(sock))
             if waits_for_server:
                 yield from _read_preface(sock, session)
-            sock.setblocking(True)
         except BaseException:
             session.connection_lost(None)
             sock.close()

@@ -8,8 +8,7 @@
 
 Rules
   * It connects with the first call, and again after the connection was lost or the server sent GOAWAY. Calls in flight
-    when the connection is lost fail with UNAVAILABLE; a unary call that the server certainly did not process
-    (REFUSED_STREAM) is sent once more.
+    when the connection is lost fail with UNAVAILABLE. No call is retried here: `client.core` decides that.
   * The addresses of a name are tried side by side (`aio_race`).
   * Deadlines are sent as grpc-timeout and also enforced here, at the endpoint's tick.
   * A cancelled task cancels its call (RST_STREAM).
@@ -245,19 +244,25 @@ class Channel:
     def is_connected(self) -> bool:
         return self._session is not None and self._session.alive and not self._session.draining
 
-    async def connect(self) -> Http2Session:
+    async def connect(self, deadline: float | None = None) -> Http2Session:
         """Connect now, unless connected (otherwise the first call does). Raises EtcdError with code UNAVAILABLE."""
-        async with self._connecting:
-            if self._session is not None and self._session.alive and not self._session.draining:
-                return self._session
-            try:
-                async with asyncio.timeout(self._connect_timeout):
-                    self._session = await self._open_session()
-            except (OSError, UnicodeError) as error:  # UnicodeError: an invalid host name, such as a..b
-                raise client_call.unavailable(self.address, error) from error
-            if self._keepalive_timer is None:
-                self._check_keepalive()
+        if self._session is not None and self.is_connected:
             return self._session
+        try:
+            async with asyncio.timeout(None if deadline is None else deadline - monotonic()), self._connecting:
+                if self._session is None or not self.is_connected:
+                    async with asyncio.timeout(self._connect_timeout):
+                        self._session = await self._open_session()
+        except (OSError, UnicodeError) as error:  # UnicodeError: an invalid host name, such as a..b
+            raise client_call.unavailable(self.address, error) from error
+        if self._keepalive_timer is None:
+            self._check_keepalive()
+        return self._session
+
+    def has_room(self, streams_max: int, share: float = 1.0) -> bool:
+        """Return whether one more stream stays within `streams_max`, and within that share of the server's limit."""
+        assert self._session is not None
+        return self._session.open_streams + 1 <= min(streams_max, share * max(self._session.peer_streams_max, 1))
 
     async def unary(self, path: bytes, message: bytes, timeout: float | None = None, metadata: Metadata = ()) -> bytes:
         """Make one call and return the response message. `timeout` in seconds; raises EtcdError."""
@@ -265,12 +270,6 @@ class Channel:
         call = ClientCall(self)
         call.stream = await self._request(path, metadata, call, message, deadline)
         await call.wait()
-        if client_call.never_processed(call.stream):
-            try:
-                call = await self.begin(path, message, deadline, metadata)
-            except EtcdError as error:  # The server has stopped. Even a write may be retried at another one.
-                raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE) from error
-            await call.wait()
         return client_call.unary_result(call.stream)
 
     async def begin(self, path: bytes, message: bytes, deadline: float | None, metadata: Metadata) -> ClientCall:
@@ -302,9 +301,9 @@ class Channel:
         self._session = None
         for session in self._endpoint.sessions() if self._endpoint is not None else ():
             session.flush()
-            if self._ssl_context is None:
+            if self._ssl_context is None and not session.transport.get_write_buffer_size():
                 session.close()
-            else:  # An orderly end of TLS waits for the server, and the socket would leak if the loop ends first.
+            else:  # An orderly end would wait for the server, and the socket would leak if the loop ends first.
                 session.abort("the client was closed")
 
     def drop_if_idle(self) -> None:
@@ -323,9 +322,9 @@ class Channel:
         while True:
             session = self._session
             if session is None or not session.alive or session.draining:
-                session = await self.connect()
+                session = await self.connect(deadline)
                 if not self.is_connected:
-                    raise EtcdError(client_call.NEVER_SENT_TEXT, UNAVAILABLE)
+                    raise client_call.never_sent()
             fields = metadata if deadline is None else client_call.with_timeout(metadata, deadline - monotonic())
             try:
                 return session.request(path, fields, handler, message, deadline or 0.0)

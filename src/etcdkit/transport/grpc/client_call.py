@@ -54,9 +54,9 @@ CODE_OF_HTTP_STATUS: Final = {
     b"503": UNAVAILABLE,
     b"504": UNAVAILABLE,
 }
-REFUSED_STREAM: Final = 0x7
 CONNECTION_LOST_TEXT: Final = "transport is closing"
 NEVER_SENT_TEXT: Final = "there is no connection available"
+RESET_TEXT: Final = "stream terminated by RST_STREAM"
 NO_TRAILERS_TEXT: Final = "server closed the stream without sending trailers"
 
 
@@ -150,7 +150,15 @@ def percent_decode(raw: bytes) -> str:
 def failure(call: Http2Stream) -> EtcdError | None:
     """Return the error of a finished call, or None if it succeeded."""
     if call.expired:
-        return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
+        error = EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
+        error.is_unsent = never_processed(call)
+        return error
+    if call.grpc_status is None:
+        if never_processed(call):
+            return never_sent()
+        if call.http_status is not None and call.http_status != b"200":  # its body may be a proxy's error page
+            code = CODE_OF_HTTP_STATUS.get(call.http_status, UNKNOWN)
+            return EtcdError(f"unexpected HTTP status code received from server: {call.http_status.decode()}", code)
     if call.refusal == TOO_LARGE:
         sizes = f"{call.refused_value} vs. {call.session.endpoint.message_bytes_max}"
         return EtcdError(f"grpc: received message larger than max ({sizes})", RESOURCE_EXHAUSTED)
@@ -162,10 +170,7 @@ def failure(call: Http2Stream) -> EtcdError | None:
         return EtcdError(CONNECTION_LOST_TEXT, UNAVAILABLE)
     if call.error:
         code = CODE_OF_RESET.get(call.error, INTERNAL)
-        return EtcdError(f"stream terminated by RST_STREAM with error code: {call.error}", code)
-    if call.http_status is not None and call.http_status != b"200":
-        code = CODE_OF_HTTP_STATUS.get(call.http_status, UNKNOWN)
-        return EtcdError(f"unexpected HTTP status code received from server: {call.http_status.decode()}", code)
+        return EtcdError(f"{RESET_TEXT} with error code: {call.error}", code)
     return EtcdError(NO_TRAILERS_TEXT, INTERNAL)
 
 
@@ -190,13 +195,19 @@ def unary_result(call: Http2Stream) -> bytes:
 
 
 def never_processed(call: Http2Stream) -> bool:
-    """Return whether the server guarantees that it did not process the call, so that it may be sent again."""
-    return call.error == REFUSED_STREAM and call.http_status is None
+    """Return whether the server cannot have processed a finished call, so that even a write may be sent again."""
+    return call.unprocessed and call.http_status is None
+
+
+def never_sent(text: str = NEVER_SENT_TEXT) -> EtcdError:
+    error = EtcdError(text, UNAVAILABLE)
+    error.is_unsent = True
+    return error
 
 
 def unavailable(address: Address, error: BaseException) -> EtcdError:
     """Return the error for a connection that could not be opened, with the text of Go's client."""
-    return EtcdError(grpc_dial_text(address.text, "tcp", error)[0], UNAVAILABLE)
+    return never_sent(grpc_dial_text(address.text, "tcp", error)[0])
 
 
 class ClientHooks:

@@ -112,6 +112,7 @@ cdef class Stream:
     cdef readonly bint answered            # the final status is decided; Invariant: never reset to False
     cdef readonly bint closed              # answers are dropped
     cdef readonly bint expired
+    cdef readonly bint unprocessed         # of a client's closed call: the server cannot have processed it
     cdef bint gone                         # nghttp2 has closed the stream
     cdef bint slot                         # counted in session.running, and if it is no stream in session.unary_running
     cdef bint close_told, close_owed
@@ -189,6 +190,7 @@ cdef class Session:
     cdef size_t sent_bytes                 # since the last wait for a turn
     cdef bint flush_is_due                 # waiting for the next turn; Invariant: sent_bytes < SENT_BYTES_MAX, or this
     cdef readonly bint draining            # a GOAWAY was sent or received: no new calls
+    cdef int32_t last_stream_id            # of a client: later streams were not sent, or a GOAWAY has excluded them
     cdef bint doomed                       # being terminated for misbehaviour: nothing more is read
     cdef bint parted                       # the GOAWAY of a doomed connection was sent: nothing follows it
     cdef bint closing

@@ -77,6 +77,7 @@ cdef int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noe
             session.glitch(1)
     elif kind == GOAWAY:
         session.draining = True
+        session.last_stream_id = min(session.last_stream_id, frame.goaway.last_stream_id)
         if session.endpoint.hooks is not None:
             session.last_error = f"GOAWAY {frame.goaway.error_code}"
     return 0
@@ -166,6 +167,7 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
             if call is not None and not call.remote_ended:
                 nghttp2_submit_rst_stream(h2, 0, frame.hd.stream_id, NO_ERROR)
     elif frame.hd.type == HEADERS:
+        session.last_stream_id = max(session.last_stream_id, frame.hd.stream_id)
         session.ping_forgiven = True
         call = session.find(frame.hd.stream_id) if session.endpoint.server else None
         if call is not None:
@@ -222,6 +224,9 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
         call.count_end(1)
     call.closed = True
     call.error = error
+    if not session.endpoint.server:
+        is_incomplete = not call.streaming and call.has_output()
+        call.unprocessed = call.id > session.last_stream_id or (error == REFUSED_STREAM and is_incomplete)
     session.endpoint.forget_deadline(call)
     session.queued_bytes -= call.queued_bytes
     call.queued_bytes = 0

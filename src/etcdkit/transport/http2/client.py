@@ -45,6 +45,13 @@ class Http2Stream(Protocol):
     @property
     def expired(self) -> bool: ...
     @property
+    def unprocessed(self) -> bool:
+        """The request was never sent, was refused before its last byte was sent, or is above a GOAWAY's last stream.
+
+        REFUSED_STREAM alone proves nothing: HAProxy also sends it for a request that it has forwarded.
+        """
+
+    @property
     def refusal(self) -> int: ...
     @property
     def refused_value(self) -> int: ...
@@ -66,8 +73,8 @@ class Http2Stream(Protocol):
 class Http2Session(Protocol):
     """One connection, and its asyncio protocol.
 
-    After a GOAWAY it is `draining`: the calls that the server has accepted complete, the others end with
-    REFUSED_STREAM, and the connection closes after the last one.
+    After a GOAWAY it is `draining`: the calls that the server has accepted complete, the others end as
+    `unprocessed`, and the connection closes after the last one.
     """
 
     @property
@@ -82,6 +89,8 @@ class Http2Session(Protocol):
     def last_error(self) -> str | None: ...
     @property
     def open_streams(self) -> int: ...
+    @property
+    def peer_streams_max(self) -> int: ...
     def connection_made(self, transport: Any) -> None: ...
     def data_received(self, data: bytes) -> None: ...
     def connection_lost(self, exc: Exception | None) -> None: ...

@@ -691,6 +691,10 @@ cdef class Session:
 
     # ---- client
 
+    @property
+    def peer_streams_max(self):
+        return 0 if self.h2 == NULL else nghttp2_session_get_remote_settings(self.h2, SETTINGS_MAX_CONCURRENT_STREAMS)
+
     def request(self, bytes path, metadata, handler, bytes message=None, double deadline=0.0):
         """Start a call. With `message` it is unary; without, a stream to write to until finish()."""
         cdef nghttp2_nv fields[64]

@@ -6,6 +6,7 @@ from etcdkit.base import errors as etcd
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVE, READ, RETRIED, WATCH, WRITE, Attempts, reconnect_seconds
 from etcdkit.client.core.failure import Failure, timeout_error
+from etcdkit.transport.grpc.client_call import never_sent
 
 LOST = EtcdError("transport is closing", etcd.UNAVAILABLE)
 UNSENT = EtcdError("there is no connection available", etcd.UNAVAILABLE)
@@ -25,13 +26,15 @@ def count(attempts, error):
     ("error", "settings", "counts"),
     [
         (UNSENT, {}, [100, 100, ENDLESS, ENDLESS]),
+        (never_sent(), {}, [ENDLESS] * 4),
+        (never_sent(), {"deadline": 0, "limit": 3}, [3, 3, ENDLESS, 1]),
         (LOST, {}, [1, 100, ENDLESS, ENDLESS]),
         (LOST, {"limit": 3}, [1, 3, ENDLESS, ENDLESS]),
         (etcd.NoLeader(), {}, [1, 100, ENDLESS, ENDLESS]),
         (EtcdError("reset", etcd.INTERNAL), {}, [1, 1, ENDLESS, ENDLESS]),
         (timeout_error(), {}, [1, 100, ENDLESS, ENDLESS]),
         (timeout_error(), {"deadline": 0}, [1, 1, ENDLESS, 1]),
-        (EtcdError("context canceled", etcd.CANCELED), {}, [1, 100, 1, ENDLESS]),
+        (EtcdError("context canceled", etcd.CANCELED), {}, [1, 100, ENDLESS, ENDLESS]),
         (LEARNER, {}, [100, 100, ENDLESS, ENDLESS]),
         (LEARNER, {"endpoints": 1}, [1, 1, 1, 1]),
         (etcd.InvalidAuthToken(), {"limit": 1}, [3, 3, 3, 3]),
@@ -80,9 +83,22 @@ def test_one_attempt_with_an_unknown_outcome_counts_for_all(first, is_unsent):
 
 def test_a_write_waits_for_a_leader_until_just_before_its_deadline():
     attempts, now, retries = budget(WRITE, deadline=30), 0, 0
-    attempts.needs_leader = True
+    attempts.require_leader()
     while not isinstance(outcome := attempts.after(etcd.NoLeader(), now), EtcdError):
         now += outcome
         retries += 1
     assert 29.6 < now < 29.95 and 100 < retries < 400
     assert (outcome.code, outcome.reason, attempts.is_unsent) == (etcd.DEADLINE_EXCEEDED, etcd.NoLeader.text, True)
+
+
+def test_a_read_only_transaction_goes_on_without_a_leader():
+    attempts = budget(WRITE)
+    attempts.require_leader(is_read_only=True)
+    assert attempts.after(etcd.NoLeader(), 0) == 0 and not attempts.needs_leader
+
+
+def test_waiting_for_a_rate_limit_does_not_use_up_the_timeout():
+    attempts, limited = budget(WRITE, deadline=5), etcd.RequestTooManyRequests()
+    attempts.wait_for_limits(60, 0)
+    assert attempts.is_expected(limited, 59) and attempts.after(limited, 59) == 0.1 and attempts.deadline == 64.1
+    assert not attempts.is_expected(limited, 64) and attempts.after(limited, 64) is limited

@@ -71,6 +71,9 @@ def test_streams_that_start_together_share_a_token(monkeypatch: pytest.MonkeyPat
     class Connected:
         channel: Any = None
 
+        async def wait_stream_channel(self, until):
+            return self
+
         async def stream(self, path: bytes, metadata: Sequence[tuple[bytes, bytes]]) -> Connected:
             used.append(dict(metadata)[b"token"])
             return self

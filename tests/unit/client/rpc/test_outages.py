@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import logging
 import socket
+import struct
 import threading
 import time
 
@@ -20,7 +21,7 @@ from etcdkit.base.errors import (
     NotSupportedForLearner,
 )
 from etcdkit.client.core.failure import explain
-from etcdkit.client.errors import NotSent
+from etcdkit.client.errors import NotSent, OutcomeUnknown
 from etcdkit.client.rpc import AsyncRpcClient, RpcClient, method
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as rpc
@@ -28,6 +29,7 @@ from etcdkit.transport.grpc import GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
 from tests.patience import PATIENCE_SECONDS
+from tests.unit.transport import wire
 from tests.unit.transport.grpc.silent_server import silent_server
 
 SILENCE = "silence"
@@ -223,6 +225,46 @@ def test_a_write_is_never_sent_twice(run, member):
     with pytest.raises(EtcdError) as late:
         run([silent, other], lambda client: client.kv.put(b"a", timeout=0.5))
     assert (late.value.code, other.requests) == (DEADLINE_EXCEEDED, 0)
+
+
+@pytest.mark.parametrize("code", [2, 7, 8, 11], ids=["internal", "refused", "cancel", "calm"])
+def test_after_a_reset_only_a_write_fails(run, member, code, http2):
+    written, read, watched = (member(lambda call: call.reset(code)) for _ in range(3))
+    with pytest.raises(EtcdError) as reset:
+        run([written], put)
+    run([read], get)
+    run([watched], lambda client: client.watch(watch_request(b"a")).start(PATIENCE_SECONDS))
+    assert isinstance(explain(reset.value, is_write=True), OutcomeUnknown)
+    assert [written.requests, read.requests, watched.requests] == [1, 2, 2]
+
+
+def exclude_by_goaway(call):
+    call.session.transport.write(wire.frame(wire.GOAWAY, 0, 0, bytes(8)))
+
+
+def test_a_write_above_a_goaway_is_sent_again_without_a_warning(run, member, caplog, http2):
+    retiring, reports = member(*[exclude_by_goaway] * 4), []
+    run([retiring], put, report=lambda *failure: reports.append(failure))
+    assert (retiring.requests, reports, caplog.messages) == (5, [], [])
+
+
+def test_a_write_ends_at_its_timeout_if_the_server_does_not_read(run, http2):
+    """The windows are open, so it is the socket that blocks."""
+    settings = wire.frame(wire.SETTINGS, 0, 0, struct.pack(">HI", 4, 2**30))
+    window = wire.frame(wire.WINDOW_UPDATE, 0, 0, struct.pack(">I", 2**30))
+    with silent_server(settings + window) as address, pytest.raises(EtcdError) as late:
+        run([address], lambda client: client.kv.put(b"a", bytes(16 << 20), timeout=0.3))
+    assert late.value.code == DEADLINE_EXCEEDED
+
+
+def test_the_ping_after_a_timeout_does_not_delay_the_next_call(monkeypatch):
+    monkeypatch.setattr("etcdkit.client.rpc.pool.ANSWER_SECONDS", PATIENCE_SECONDS)
+    began_at = time.monotonic()
+    with silent_server(wire.frame(wire.SETTINGS, 0, 0, b"")) as address, RpcClient([address]) as client:
+        for _ in range(2):
+            with pytest.raises(EtcdError, match="deadline exceeded"):
+                client.kv.put(b"a", timeout=0.1)
+    assert time.monotonic() - began_at < PATIENCE_SECONDS
 
 
 def without_leader(call):

@@ -1,8 +1,6 @@
 """One connection: gives the events of h2 to the calls, and sends what the calls have queued.
 
-    request > waiting (for the next flush, and for the server's limit of streams) > open > over
-
-A call ends with REFUSED_STREAM only if the server cannot have processed it: even a write is then sent again.
+request > waiting (for the next flush, and for the server's limit of streams) > open > over
 """
 
 from __future__ import annotations
@@ -39,6 +37,7 @@ class PureSession:
             stream_window_bytes=endpoint.stream_window_bytes, connection_window_bytes=endpoint.connection_window_bytes
         )
         self._next_id = 1
+        self.last_stream_id = 0  # later streams were not sent, or a GOAWAY has excluded them
         self._waiting: dict[PureStream, list[tuple[bytes, bytes]]] = {}  # with their headers, in the order of their ids
         self._open: dict[int, PureStream] = {}
         self._sending: dict[int, PureStream] = {}  # the open calls that have something to send
@@ -51,6 +50,10 @@ class PureSession:
     @property
     def open_streams(self) -> int:
         return len(self._open) + len(self._waiting)
+
+    @property
+    def peer_streams_max(self) -> int:
+        return self._connection.remote_settings.max_concurrent_streams
 
     def open_calls(self) -> list[PureStream]:
         return [*self._open.values(), *self._waiting]
@@ -190,13 +193,14 @@ class PureSession:
             self.endpoint.loop.call_soon(self.flush)
 
     def _open_waiting(self) -> None:
-        room = max(self._connection.remote_settings.max_concurrent_streams - len(self._open), 0)
+        room = max(self.peer_streams_max - len(self._open), 0)
         count = min(room, len(self._waiting))
         if count > OPENED_PER_TURN_MAX and self.endpoint.loop is not None:
             count = OPENED_PER_TURN_MAX
             self._schedule_flush()
         for call in list(islice(self._waiting, count)):
             self._open[call.id] = self._sending[call.id] = call
+            self.last_stream_id = call.id
             self._connection.send_headers(call.id, self._waiting.pop(call))
 
     def _handle_event(self, event: events.Event) -> None:
@@ -217,6 +221,7 @@ class PureSession:
         assert event.last_stream_id is not None
         self.draining = True
         self.last_error = f"GOAWAY {event.error_code}"
+        self.last_stream_id = min(self.last_stream_id, event.last_stream_id)
         for call in self.open_calls():
-            if call in self._waiting or call.id > event.last_stream_id:
+            if call.id > self.last_stream_id:
                 self.end_call(call, ErrorCodes.REFUSED_STREAM)

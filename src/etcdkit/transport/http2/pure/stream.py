@@ -35,6 +35,7 @@ class PureStream:
         self.grpc_message: bytes | None = None
         self.error = 0
         self.expired = False
+        self.unprocessed = False
         self.refusal = 0
         self.refused_value = 0
         self._handler: StreamHandler | None = handler  # None once the call is over
@@ -134,6 +135,8 @@ class PureStream:
         handler, self._handler = self._handler, None
         assert handler is not None, "a call ends once"
         self.error = int(error)
+        is_refused_early = error == ErrorCodes.REFUSED_STREAM and self._is_unary and not self._is_end_sent
+        self.unprocessed = self.id > self.session.last_stream_id or is_refused_early
         self._received.clear()
         self._unsent.clear()
         handler.on_close(self.error)
