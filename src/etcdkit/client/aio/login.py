@@ -46,6 +46,10 @@ class AsyncSharedLogin(AsyncLogin):
             except RuntimeError:  # no thread can start while the interpreter ends
                 del self._attempts[home]
                 return await super().renew(client, deadline)
+            except BaseException:  # from a signal handler: nobody must wait for a login that has not started
+                self._attempts.pop(home, None)
+                own.is_over.set()
+                raise
         while not await attempt.is_over.wait_for(LOOK_SECONDS):
             await client.connected(deadline)
         if (error := attempt.error) is not None:

@@ -13,9 +13,10 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from math import inf
 from time import monotonic
-from typing import BinaryIO, Literal, TypeAlias, TypeVar
+from typing import BinaryIO, Final, Literal, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncLogin, AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
@@ -25,6 +26,8 @@ Clients = dict[tuple[str, ...], AsyncRpcClient]
 Value = TypeVar("Value")
 # What a user's function returns.
 AsyncOutcome: TypeAlias = Awaitable[Value] | Value
+# These come only where the code expects them. Any other exception may come from a signal handler, at any line.
+EXPECTED_ERRORS: Final = (EtcdError, TimeoutError, asyncio.CancelledError)
 # An event loop has only weak references to its tasks.
 _SHIELDED: set[asyncio.Task[None]] = set()
 

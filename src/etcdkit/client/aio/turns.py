@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from collections import deque
 
 from etcdkit.client.aio.runtime import AsyncFlag
 
@@ -13,36 +12,30 @@ class AsyncTurns:
 
     def __init__(self) -> None:
         self._guard = threading.Lock()  # never held while waiting
-        self._is_taken = False
-        self._waiting: deque[AsyncFlag] = deque()  # Invariant: empty unless the turn is taken.
+        self._queue: dict[object, AsyncFlag | None] = {}  # the first one has the turn; None: it did not have to wait
 
-    async def take(self, seconds: float | None) -> bool:
+    async def take(self, seconds: float | None, ticket: object = None) -> bool:
         """Wait at most that long for the turn (None: no limit); return whether the caller has it."""
+        ticket = ticket or object()
         with self._guard:
-            if not self._is_taken:
-                self._is_taken = True
-                return True
-            own = AsyncFlag()
-            self._waiting.append(own)
+            own = self._queue[ticket] = AsyncFlag() if self._queue else None
         has_turn = False
         try:
-            has_turn = await own.wait_for(seconds)
+            has_turn = own is None or await own.wait_for(seconds)
         finally:
             if not has_turn:
-                self._leave(own)
+                self.leave(ticket)
         return has_turn
 
     def give(self) -> None:
         """End the turn."""
         with self._guard:
-            if self._waiting:
-                self._waiting.popleft().set()
-            else:
-                self._is_taken = False
+            ticket = next(iter(self._queue), None)
+        self.leave(ticket)
 
-    def _leave(self, own: AsyncFlag) -> None:
+    def leave(self, ticket: object) -> None:
+        """End the turn or the wait of a ticket. Idempotent: an interrupted caller need not know how far it came."""
         with self._guard:
-            if not own.is_set():
-                self._waiting.remove(own)
-                return
-        self.give()  # the turn came in the last moment
+            self._queue.pop(ticket, None)
+            if self._queue and (first := next(iter(self._queue.values()))) is not None:
+                first.set()

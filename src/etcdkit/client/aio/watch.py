@@ -1,12 +1,17 @@
-"""A watch: the changes of a key or of all keys with a prefix, in order."""
+"""A watch: the changes of a key or of all keys with a prefix, in order.
+
+A signal handler may raise at any line of a read, and the program may catch that and read on. The layers below may then
+have dropped a response, so the watcher is replaced by one that starts after the last change that was kept.
+"""
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Generator
+from contextlib import contextmanager
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.aio.runtime import AsyncHome
+from etcdkit.client.aio.runtime import EXPECTED_ERRORS, AsyncHome
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.core.failure import explain
@@ -45,12 +50,14 @@ class AsyncWatch:
         if client is not None:
             watcher.supervise()
         self._watcher = watcher
+        self._client = client
         self._space = space
         self._resumes = resumes or client is None
         self._home = AsyncHome()
         self._turns = AsyncTurns()
         self._events: deque[Event] = deque()
         self._has_begun = False
+        self._was_interrupted = False
         self._is_entered = False
         self._is_closed = False
         self._end: EtcdError | None = None  # why the cluster has ended it
@@ -65,7 +72,8 @@ class AsyncWatch:
             raise RuntimeError("the watch is in a block already: read it there, or make a new one with client.watch()")
         self._is_entered = True
         try:
-            await self._begin()
+            with self._using_watcher():
+                await self._begin()
         except BaseException:
             self._is_entered = False
             raise
@@ -93,23 +101,65 @@ class AsyncWatch:
         """
         self._check_home()
         deadline = deadline_after(timeout)
-        if not await self._turns.take(timeout):
-            raise TimeoutError("another reader has waited for the next change all the time")
+        ticket, taken = object(), None
         try:
-            if self._is_closed:
-                raise Closed
-            if timeout is None:
-                await self._begin()
-            while not self._events:
-                await self._receive(seconds_until(deadline))
-            event = self._events.popleft()
-            revision = event.kv.mod_revision
-            # The changes of a transaction share a revision, and arrive together.
-            has_more = bool(self._events) and self._events[0].kv.mod_revision == revision
-            self.revision = revision - 1 if has_more else revision
-            return event
-        finally:
-            self._turns.give()
+            try:
+                if not await self._turns.take(timeout, ticket):
+                    raise TimeoutError("another reader has waited for the next change all the time")
+                if self._is_closed:
+                    raise Closed
+                if not self._events:
+                    with self._using_watcher():
+                        await self._wait_events(deadline)
+                # No signal handler runs between these two lines, but one may run at the end of `popleft()`.
+                taken = self._events[0]
+                del self._events[0]
+                revision = taken.kv.mod_revision
+                # The changes of a transaction share a revision, and arrive together.
+                has_more = bool(self._events) and self._events[0].kv.mod_revision == revision
+                self.revision = revision - 1 if has_more else revision
+            finally:
+                self._turns.leave(ticket)
+        except BaseException:
+            if taken is not None:
+                self._events.appendleft(taken)
+                self.revision = taken.kv.mod_revision - 1
+            self._turns.leave(ticket)  # the first call may be what was interrupted
+            raise
+        return taken
+
+    @contextmanager
+    def _using_watcher(self) -> Generator[None, None, None]:
+        if self._was_interrupted:
+            self._replace_watcher()
+        try:
+            yield
+        except EXPECTED_ERRORS:
+            raise
+        except BaseException:
+            self._was_interrupted = True
+            raise
+
+    def _replace_watcher(self) -> None:
+        old = self._watcher
+        if old.is_closed:
+            raise old.state.error or Closed
+        if self._client is None or not self._resumes:
+            raise EtcdError("a read was interrupted: make a new watch with client.watch(..., since=watch.revision + 1)")
+        kept = self._events[-1].kv.mod_revision if self._events else self.revision
+        new = self._client.open_watch(old.state.request_after(kept))
+        new.supervise(old.state.newest)
+        self._watcher = new
+        if old.is_closed:  # by another thread, just now
+            new.close()
+        old.close()
+        self._was_interrupted = False
+
+    async def _wait_events(self, deadline: float | None) -> None:
+        if deadline is None:
+            await self._begin()
+        while not self._events:
+            await self._receive(seconds_until(deadline))
 
     async def _receive(self, seconds: float | None) -> None:
         """Wait for the next response, and keep its changes."""
@@ -128,7 +178,7 @@ class AsyncWatch:
             raise self._end or Closed
         if update.error is not None and not self._resumes:
             raise explain(update.error)
-        self._events.extend(map(self._space.event, update.response.events))
+        self._events.extend(list(map(self._space.event, update.response.events)))  # all or none
         self._note_start()
 
     def _note_start(self) -> None:

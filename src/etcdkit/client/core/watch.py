@@ -61,10 +61,12 @@ class WatchState:
         self.due = inf  # when to call `note_silence`
         self.is_created = False  # a member has confirmed it: whatever happens from now on is seen
         self.canceled = False  # apart from `_phase`, so that no transition undoes the `close` of another thread
+        self.error: EtcdError | None = None  # why the cluster has ended it
+        self._first_revision = request.start_revision
         self._phase = Phase.CONNECTING
         self._request = request
         self._fragments: rpc.WatchResponse | None = None
-        self._newest: rpc.ResponseHeader | None = None  # None: it is not supervised
+        self.newest: rpc.ResponseHeader | None = None  # None: it is not supervised
         self._was_lost = False
         # Doubles with each stream that was given up for its silence: a slow member, or a slow link, gets its time.
         self._patience_factor = 1
@@ -75,11 +77,18 @@ class WatchState:
         return Phase.CLOSED if self.canceled else self._phase
 
     def supervise(self, after: rpc.ResponseHeader) -> None:
-        self._newest = after
+        self.newest = after
         self._request.progress_notify = True
 
     def close(self) -> None:
         self.canceled = True
+
+    def request_after(self, revision: int) -> rpc.WatchCreateRequest:
+        """Return the request of a watch that replaces this one after that revision; 0: from its start."""
+        request = rpc.WatchCreateRequest()
+        request.CopyFrom(self._request)
+        request.start_revision = revision + 1 if revision else self._first_revision
+        return request
 
     def create_request(self, now: float) -> rpc.WatchRequest:
         """Return the first request for a new stream; fragments received so far are dropped."""
@@ -95,12 +104,14 @@ class WatchState:
             raise InvalidAuthToken
         self.attempts.refusals = 0
         if response.canceled:
-            self.updates.append(Update(Output.ENDED, response, cancel_error(response)))
+            self.error = cancel_error(response)
+            self.updates.append(Update(Output.ENDED, response, self.error))
             self.close()
         elif response.created:
             self.is_created = True
-            self.next_revision = self.next_revision or response.header.revision + 1
-            if _is_other_history(response.header, self._newest):
+            self._first_revision = self._first_revision or response.header.revision + 1
+            self.next_revision = self.next_revision or self._first_revision
+            if _is_other_history(response.header, self.newest):
                 self._move(Input.BEHIND, now)
             else:
                 self._confirm(response.header, now)
@@ -121,10 +132,11 @@ class WatchState:
 
     def note_verified(self, header: rpc.ResponseHeader, now: float) -> None:
         """The read of VERIFYING was answered."""
-        if not _is_other_history(header, self._newest):
+        if not _is_other_history(header, self.newest):
             return self._confirm(header, now)
         restored = Restored()
         restored.revision = header.revision
+        self.error = restored
         self.updates.append(Update(Output.ENDED, error=restored))
         self.close()
 
@@ -140,7 +152,7 @@ class WatchState:
         self._set_timer(now)
 
     def _set_timer(self, now: float) -> None:
-        if self._newest is not None:
+        if self.newest is not None:
             factor = 1 if Input.SILENCE in TRANSITIONS[self._phase] else self._patience_factor
             self.due = now + factor * SILENCE_SECONDS.get(self._phase, inf)
 
@@ -158,13 +170,13 @@ class WatchState:
             self.updates.append(Update(Output.RECONNECTED))
 
     def _note_header(self, header: rpc.ResponseHeader) -> None:
-        if self._newest is not None and header.revision >= self._newest.revision:
-            self._newest = header
+        if self.newest is not None and header.revision >= self.newest.revision:
+            self.newest = header
 
     def _take(self, response: rpc.WatchResponse) -> None:
         self._note_header(response.header)
         earlier, self._progress = self._progress, 0
-        if self._newest is not None and response.watch_id == WHOLE_STREAM and not response.events:
+        if self.newest is not None and response.watch_id == WHOLE_STREAM and not response.events:
             self._progress = response.header.revision
             self.next_revision = max(self.next_revision, earlier + 1)
             self.updates.append(Update(Output.PROGRESS, response))

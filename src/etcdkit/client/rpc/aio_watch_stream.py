@@ -17,6 +17,7 @@ from etcdkit.client.rpc.aio_caller import AsyncCaller
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import ClientCall, ClientStream
+from etcdkit.transport.grpc.client_call import never_sent
 
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
 HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
@@ -97,6 +98,10 @@ class AsyncWatchStream(ABC):
         """Call `_open_new`, so that short reads get a stream, too. A late read raises TimeoutError."""
 
     async def _open_new(self, deadline: float | None) -> ClientStream:
+        self._stream = await self._create_stream(deadline)
+        return self._stream
+
+    async def _create_stream(self, deadline: float | None) -> ClientStream:
         if self.is_closed:
             raise errors.closed_error()
         stream = await self._client.open_stream(method.WATCH_PATH, deadline, renews_token=False)
@@ -105,7 +110,6 @@ class AsyncWatchStream(ABC):
         except BaseException:  # for example a cancelled task
             stream.cancel()
             raise
-        self._stream = stream
         return stream
 
     async def _step(self, deadline: float | None, *, is_start: bool) -> None:
@@ -146,11 +150,13 @@ class AsyncWatchStream(ABC):
 
     async def _probe(self, stream: ClientStream) -> None:
         check = self._check if self.state.phase is Phase.CHECKING else None
-        self.state.note_silence(monotonic(), is_healthy=check is not None and check.stream.http_status is not None)
+        self.state.note_silence(monotonic(), is_healthy=check is not None and check.stream.http_status == b"200")
         if self.state.phase is Phase.PROBING:
             await stream.write(PROGRESS_REQUEST)
         elif self.state.phase is Phase.CHECKING:
             channel = self._client.connection_of(stream).channel
+            if not channel.is_connected:  # dialling here would ignore the timeout of the read
+                raise never_sent()
             self._check = await channel.begin(HEALTH_PATH, b"", monotonic() + HEALTH_SECONDS_MAX, ())
 
     async def _verify(self, end: float) -> None:

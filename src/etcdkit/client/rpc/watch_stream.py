@@ -18,6 +18,7 @@ from etcdkit.client.rpc.caller import Caller
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingCall, BlockingStream
+from etcdkit.transport.grpc.client_call import never_sent
 
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
 HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
@@ -98,6 +99,10 @@ class WatchStream(ABC):
         """Call `_open_new`, so that short reads get a stream, too. A late read raises TimeoutError."""
 
     def _open_new(self, deadline: float | None) -> BlockingStream:
+        self._stream = self._create_stream(deadline)
+        return self._stream
+
+    def _create_stream(self, deadline: float | None) -> BlockingStream:
         if self.is_closed:
             raise errors.closed_error()
         stream = self._client.open_stream(method.WATCH_PATH, deadline, renews_token=False)
@@ -106,7 +111,6 @@ class WatchStream(ABC):
         except BaseException:  # for example a cancelled task
             stream.cancel()
             raise
-        self._stream = stream
         return stream
 
     def _step(self, deadline: float | None, *, is_start: bool) -> None:
@@ -147,11 +151,13 @@ class WatchStream(ABC):
 
     def _probe(self, stream: BlockingStream) -> None:
         check = self._check if self.state.phase is Phase.CHECKING else None
-        self.state.note_silence(monotonic(), is_healthy=check is not None and check.stream.http_status is not None)
+        self.state.note_silence(monotonic(), is_healthy=check is not None and check.stream.http_status == b"200")
         if self.state.phase is Phase.PROBING:
             stream.write(PROGRESS_REQUEST)
         elif self.state.phase is Phase.CHECKING:
             channel = self._client.connection_of(stream).channel
+            if not channel.is_connected:  # dialling here would ignore the timeout of the read
+                raise never_sent()
             self._check = channel.begin(HEALTH_PATH, b"", monotonic() + HEALTH_SECONDS_MAX, ())
 
     def _verify(self, end: float) -> None:

@@ -47,6 +47,10 @@ class SharedLogin(Login):
             except RuntimeError:  # no thread can start while the interpreter ends
                 del self._attempts[home]
                 return super().renew(client, deadline)
+            except BaseException:  # from a signal handler: nobody must wait for a login that has not started
+                self._attempts.pop(home, None)
+                own.is_over.set()
+                raise
         while not attempt.is_over.wait_for(LOOK_SECONDS):
             client.connected(deadline)
         if (error := attempt.error) is not None:

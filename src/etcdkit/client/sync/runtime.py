@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Coroutine, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from contextvars import ContextVar
 from math import inf
 from time import monotonic
@@ -17,14 +17,15 @@ from typing import Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.core.watch import Update
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.client import Login, RpcClient
-from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.rpc.own_watch import OwnWatcher
 from etcdkit.pb import rpc_pb2 as rpc
 
 # `Background.stop` waits so long for the thread. If a member does not answer it, it ends later by itself.
 STOP_SECONDS: Final = 1.0
+# These come only where the code expects them. Any other exception may come from a signal handler, at any line.
+EXPECTED_ERRORS: Final = (EtcdError, TimeoutError)
 
 Value = TypeVar("Value")
 # What a user's function returns.
@@ -58,55 +59,6 @@ class _Clients:
     def _close_all(self) -> None:
         for client in self.by_endpoints.values():
             client.close()
-
-
-class OwnWatcher(Watcher):
-    """A watch on a connection of its own: any thread may read it, one at a time, and any may close it."""
-
-    def __init__(self, client: RpcClient, request: rpc.WatchCreateRequest) -> None:
-        super().__init__(client, request)
-        self._turn = threading.Lock()  # held by the thread that uses the connection
-
-    def start(self, timeout: float | None = None) -> None:
-        with self._own_turn(None):
-            super().start(timeout)
-
-    def next_update(self, timeout: float | None = None) -> Update:
-        with self._own_turn(timeout):
-            return super().next_update(timeout)
-
-    def request_progress(self) -> None:
-        with self._own_turn(None):
-            super().request_progress()
-
-    def close(self) -> None:
-        """End the watch; a thread that reads it gets None. A forked process leaves that of its parent alone."""
-        if self._pid == os.getpid():
-            self.state.close()
-            self._client.interrupt()
-            self._disconnect()
-
-    def __del__(self) -> None:
-        self._client.close()  # which sends nothing, so a forked process may do it, too
-
-    @contextmanager
-    def _own_turn(self, timeout: float | None) -> Iterator[None]:
-        if self._pid != os.getpid():
-            raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
-        if not self._turn.acquire(timeout=-1 if timeout is None else timeout):
-            raise TimeoutError("another thread reads the watch")
-        try:
-            yield
-        finally:
-            self._turn.release()
-            if self.is_closed:
-                self._disconnect()
-
-    def _disconnect(self) -> None:
-        """Close the connection, unless a thread still uses it: that one does it at the end of its turn."""
-        if self._turn.acquire(blocking=False):
-            self._client.close()
-            self._turn.release()
 
 
 class Connections:
