@@ -100,8 +100,9 @@ campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \
 	tests/e2e/test_cluster_campaign.py tests/e2e/test_busy_catch_up.py
 
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), on etcdkit and upstream
-	ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} .venv/bin/python -m pytest tests/e2e/test_client_campaign.py
+client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \
+	.venv/bin/python -m pytest tests/e2e/test_client_campaign.py $(ARGS)
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
 	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py

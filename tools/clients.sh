@@ -2,8 +2,9 @@
 # Sets up the programs of others that tests need, as far as this machine and this user allow. The Makefile calls it.
 #
 #   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
-#   tools/clients.sh          also Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5, 3.6
-#                             and 3.7, and the scenarios of its raft library
+#   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
+#   tools/clients.sh          all these, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its etcd 3.5,
+#                             3.6 and 3.7, and the scenarios of its raft library
 #
 # Node is not installed: Debian's npm needs hundreds of packages.
 #
@@ -20,6 +21,7 @@ has() {
     etcd34) [ -x $folder/usr/bin/etcd ] && $folder/usr/bin/etcdctl version | grep 'etcdctl version: 3\.4\.' ;;
     prometheus) command -v prometheus && command -v promtool || [ -x $folder/usr/bin/promtool ] ;;
     vipmanager) command -v vip-manager || [ -x $folder/usr/bin/vip-manager ] ;;
+    haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
     chromium) command -v chromium ;;
     node) command -v node && command -v npm && timeout 20 npm view etcd3@1.1.2 version ;;
@@ -34,6 +36,8 @@ get() {
     etcd34) update && apt-cache show --no-all-versions etcd-server | grep -q '^Version: 3\.4\.' && unpack etcd-server etcd-client ;;
     prometheus) unpack prometheus ;;
     vipmanager) unpack vip-manager ;;
+    # With the libraries that this machine lacks.
+    haproxy | nginx) update && unpack "$1" $(apt-get install -s --no-install-recommends "$1" | awk '/^Inst lib/ { print $2 }') ;;
     postgresql)
       install postgresql-common || return
       sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
@@ -77,9 +81,11 @@ provide() {
 
 if [ "${1:-}" = quick ]; then
   provide etcd34
+elif [ "${1:-}" = proxies ]; then
+  provide haproxy nginx
 else
   # Go compiles while apt waits for the network and the disk.
   provide etcd-3.5.36 etcd-3.6.17 etcd-3.7.4 raft-scenarios &
-  provide etcd34 prometheus vipmanager postgresql chromium node
+  provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium node
   wait
 fi
