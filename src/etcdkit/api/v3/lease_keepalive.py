@@ -8,6 +8,10 @@ moment at which the lease was still alive.
 
 While many renewals wait for the leader, or the client does not read its answers, its requests are not read.
 
+A periodic keep-alive may wait a moment, so that a follower can forward many at once. One counts as periodic if it is
+not the first of its call, and its connection has sent none for a whole tick. So a client that renews leases one after
+the other is not slowed down.
+
 Source: etcdserverpb.Lease. Upstream: v3rpc/lease.go.
 """
 
@@ -39,6 +43,9 @@ class Renewer(Protocol):
     def renew(self, lease_id: int, answer: RenewalAnswer) -> None:
         """Renew a lease. Call `answer` once, now or later, with its TTL or an error."""
 
+    def renew_soon(self, lease_id: int, answer: RenewalAnswer) -> None:
+        """Do the same for a keep-alive that may wait a moment."""
+
 
 class RenewPermission(Protocol):
     """Checks whether a call may renew a lease."""
@@ -52,6 +59,23 @@ class AllRenewalsPermitted:
 
     def check_renew(self, call: Call, lease_id: int) -> None:
         """Do nothing."""
+
+
+class _RecentPeers:
+    """The connections that have sent a keep-alive in this tick or the previous one."""
+
+    def __init__(self) -> None:
+        self._current: set[str] = set()
+        self._previous: set[str] = set()
+
+    def add(self, peer: str) -> bool:
+        """Return whether it was missing."""
+        is_new = peer not in self._current and peer not in self._previous
+        self._current.add(peer)
+        return is_new
+
+    def tick(self) -> None:
+        self._previous, self._current = self._current, set()
 
 
 class LeaseKeepAliveApi:
@@ -70,6 +94,7 @@ class LeaseKeepAliveApi:
         self._header = header
         self._has_leader = has_leader
         self._calls: dict[KeepAliveCall, None] = {}
+        self._recent = _RecentPeers()
 
     def open(self, call: Call) -> KeepAliveCall:
         """Open a keep-alive call; the StreamMethod of LeaseKeepAlive."""
@@ -77,13 +102,20 @@ class LeaseKeepAliveApi:
         if requires_leader and not self._has_leader():
             raise NoLeader
         handler = KeepAliveCall(
-            call, self._renewer, self._header, self._calls, self._permission, requires_leader=requires_leader
+            call,
+            self._renewer,
+            self._header,
+            self._calls,
+            self._permission,
+            self._recent,
+            requires_leader=requires_leader,
         )
         self._calls[handler] = None
         return handler
 
     def tick(self) -> None:
         """Release calls that ended while they were paused: a paused call is not told its end. Call it now and then."""
+        self._recent.tick()
         for handler in list(self._calls):
             handler.release_if_gone()
 
@@ -115,6 +147,8 @@ class KeepAliveCall:
         "_header",
         "_open_calls",
         "_permission",
+        "_recent",
+        "_is_first",
         "_waiting",
         "_has_room",
         "_is_paused",
@@ -129,6 +163,7 @@ class KeepAliveCall:
         header: HeaderEncoder,
         open_calls: dict[KeepAliveCall, None],
         permission: RenewPermission,
+        recent: _RecentPeers,
         *,
         requires_leader: bool,
     ) -> None:
@@ -138,6 +173,8 @@ class KeepAliveCall:
         self._header = header
         self._open_calls = open_calls
         self._permission = permission
+        self._recent = recent
+        self._is_first = True
         self._waiting: deque[_Renewal] = deque()  # Invariant: in the order of the requests.
         self._has_room = True  # the transport accepts more messages
         self._is_paused = False
@@ -164,7 +201,12 @@ class KeepAliveCall:
         except EtcdError as error:
             answer(error)
         else:
-            self._renewer.renew(lease_id, answer)
+            was_quiet = self._recent.add(self._call.peer)
+            if was_quiet and not self._is_first:
+                self._renewer.renew_soon(lease_id, answer)
+            else:
+                self._renewer.renew(lease_id, answer)
+        self._is_first = False
         self._regulate()
 
     def on_end(self) -> None:

@@ -28,8 +28,11 @@ from etcdkit.state.lease.lessor import NotPrimary
 
 # If the leader changes so often during one request, the client gets an error and must try again.
 TURNS_MAX: Final = 3
-# How long a batch waits for the previous one, whose connection may hang.
-BATCH_WAIT_SECONDS_MAX: Final = 0.1
+# How long a batch waits for the previous one, whose connection may hang. With less, a slow leader would get a new
+# connection for each batch.
+BATCH_WAIT_SECONDS_MAX: Final = 0.5
+# How long a periodic keep-alive waits for others. Clients renew with two thirds of the TTL left: over a second.
+GATHER_SECONDS: Final = 0.05
 
 T = TypeVar("T")
 
@@ -47,8 +50,8 @@ class ForwardingRenewer:
         self._primary = primary
         self._forwarding = forwarding
         self._tasks = tasks
-        self._unsent: list[_KeepAlive] = []  # Invariant: empty unless _is_sending.
-        self._is_sending = False
+        self._unsent: list[_KeepAlive] = []  # Invariant: empty unless _is_sending or _is_gathering.
+        self._is_sending = self._is_gathering = False
 
     def renew(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
         """Renew a lease and call `answer`, now or later, with its TTL or an error."""
@@ -61,13 +64,34 @@ class ForwardingRenewer:
                 answer(error)
             else:
                 answer(ttl)
-        elif self._view.is_leader or not self._forwarding.leader_takes_batches:
-            self._renew_singly(lease_id, answer)
-        else:
+        elif self._uses_batches():
             self._unsent.append(_KeepAlive(lease_id, answer))
-            if not self._is_sending:
-                self._is_sending = True
-                self._tasks.start(self._send_batches())
+            self._start_sending()
+        else:
+            self._renew_singly(lease_id, answer)
+
+    def renew_soon(self, lease_id: int, answer: Callable[[int | EtcdError], None]) -> None:
+        """Renew as `renew` does, but let the keep-alive wait a moment for others that can share its batch."""
+        if not self._uses_batches():
+            self.renew(lease_id, answer)
+            return
+        self._unsent.append(_KeepAlive(lease_id, answer))
+        if not self._is_gathering:
+            self._is_gathering = True
+            self._tasks.start(self._gather())
+
+    def _uses_batches(self) -> bool:
+        return not self._view.is_leader and self._forwarding.leader_takes_batches
+
+    async def _gather(self) -> None:
+        await asyncio.sleep(GATHER_SECONDS)
+        self._is_gathering = False
+        self._start_sending()
+
+    def _start_sending(self) -> None:
+        if not self._is_sending:
+            self._is_sending = True
+            self._tasks.start(self._send_batches())
 
     async def _send_batches(self) -> None:
         while self._unsent:

@@ -20,6 +20,11 @@ class Renewals:
         self.ttls = ttls
         self.is_distant = False
         self.waiting: list[tuple[int, RenewalAnswer]] = []
+        self.periodic = []
+
+    def renew_soon(self, lease_id, answer):
+        self.periodic.append(lease_id)
+        self.renew(lease_id, answer)
 
     def renew(self, lease_id: int, answer: RenewalAnswer) -> None:
         if self.is_distant:
@@ -79,6 +84,17 @@ def test_answers_keep_the_order_of_requests() -> None:
     assert call.written == []
     first(60)
     assert [(r.ID, r.TTL, r.header.revision) for r in hear(call)] == [(5, 60, 4), (8, 70, 9)]
+
+
+def test_only_a_later_keep_alive_of_a_quiet_connection_may_wait():
+    service = Service()
+    first, second = service.open(FakeCall()), service.open(FakeCall())
+    for lease_id, (ticks, handler) in enumerate([(2, first), (2, second), (1, first), (2, first), (0, second)]):
+        for _ in range(ticks):
+            service.api.tick()
+        handler.on_message(request(lease_id))
+
+    assert service.renewals.periodic == [3]
 
 
 def test_regular_end_waits_for_the_answers() -> None:

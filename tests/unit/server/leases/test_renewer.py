@@ -226,8 +226,28 @@ def test_keep_alives_that_arrive_together_share_requests(tmp_path):
         ids = list(range(1, BATCH_LEASES_MAX + 3))
         leases.renew = lambda lease_id: asyncio.sleep(0, 2 * lease_id)
 
-        assert await asyncio.gather(*map(fixture.renew, ids)) == [2 * each for each in ids]
+        answers = [asyncio.get_running_loop().create_future() for _ in ids]
+        for lease_id, answer in zip(ids, answers, strict=True):
+            fixture.renewer.renew(lease_id, answer.set_result)
+
+        assert await asyncio.gather(*answers) == [2 * each for each in ids]
         assert sorted(leases.batches) == [ids[:-2], ids[-2:]]
+
+    run_check(tmp_path, check)
+
+
+def test_a_periodic_keep_alive_waits_for_others_or_for_its_timer(tmp_path, monkeypatch):
+    async def check(fixture, leases):
+        answers = []
+        fixture.renewer.renew_soon(1, answers.append)
+        await until(lambda: bool(answers) and not fixture.renewer._is_sending)
+
+        monkeypatch.setattr("etcdkit.server.leases.renewer.GATHER_SECONDS", 3600)
+        fixture.renewer.renew_soon(2, answers.append)
+        await asyncio.sleep(0.05)
+        await fixture.renew(3)
+
+        assert (answers, leases.batches) == ([60, 60], [[1], [2, 3]])
 
     run_check(tmp_path, check)
 
