@@ -8,6 +8,7 @@
     secured     over TLS, and with a user's token
     cluster     three members, load to the leader
     failover    the longest put while the leader goes away; failover_chart, a command of its own, draws it
+    fleet       2,000 clients of clientv3 through restarts, and the cost of a forwarded keep-alive
     watches     one put, and a thousand watchers
     stores      memory use, and the start with a large store
     full_size   routine work on the store of a Kubernetes cluster, at four scales

@@ -11,6 +11,7 @@ from benchmarks import messages
 from benchmarks.cluster import OnCluster
 from benchmarks.distance import Distance
 from benchmarks.failover import FAULTS, Failover
+from benchmarks.fleet import Fleet, KeepAlives
 from benchmarks.full_size.objects import SCALES
 from benchmarks.full_size.scenario import KubernetesStore
 from benchmarks.large import LargeStore
@@ -281,6 +282,8 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     LoopPauses(millions=1, target_ms=20.0),
     LoopPauses(millions=5, target_ms=50.0),
     *(KubernetesStore(scale=scale) for scale in SCALES),
+    Fleet(),
+    KeepAlives(),
 )
 ALL: Final = (*SCENARIOS, *ON_REQUEST)
 
