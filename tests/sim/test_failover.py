@@ -144,17 +144,20 @@ def test_a_deposed_leader_retries_its_own_entries_in_their_order():
     play(scenario, pre_vote=False, check_quorum=False)
 
 
-def test_a_backlog_is_retried_in_messages_of_limited_size():
+def test_a_backlog_is_retried_in_batches_and_new_writes_pass_it():
     def scenario(run):
         old, new, follower = run.wait_idle()
         with run.holding(is_proposal) as held:
-            for _ in range(5):
-                run.send(follower, run.new_put())
-            run.wait(lambda: sum(len(message.entries) for message in held) == 5)
+            backlog = [run.send(follower, run.new_put()) for _ in range(7)]
+            run.wait(lambda: sum(len(message.entries) for message in held) == 7)
             held.clear()
             transfer(run, old, new)
-            run.wait(lambda: held)
+            run.sleep(0.3)
         assert [len(message.entries) for message in held] == [2, 2, 1]
+        run.put(follower)
+        run.deliver(*held)
+        assert seconds_until_ok(run, *backlog) < 0.08  # the second batch waits for no tick
+        assert retries(follower) == 7
 
     play(scenario, value_bytes=400_000)
 

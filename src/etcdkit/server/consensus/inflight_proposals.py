@@ -63,6 +63,9 @@ class InflightProposals:
         """Return whether there are proposals of an earlier term."""
         return self._term < term and bool(self._entries)
 
+    def __contains__(self, request_id: int) -> bool:
+        return request_id in self._entries
+
     def add(self, entries: list[Entry], term: int) -> None:
         """Raft has accepted these entries in `term`."""
         if self.is_before(term):

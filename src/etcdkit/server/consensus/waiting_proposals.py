@@ -4,6 +4,7 @@
        ^-------------(lost)-------------'
 
 After a leader change, new proposals wait until the outcome of those in flight is known. So retries keep their order.
+A large backlog is retried one batch at a time, and new proposals pass it: on a slow link, it would block them for long.
 """
 
 from __future__ import annotations
@@ -23,6 +24,8 @@ from etcdkit.state.request.proposal import Proposal
 
 # The size of one MsgProp, unless a single entry is larger. The leader replicates a backlog while the rest is arriving.
 FORWARDED_BYTES_MAX: Final = 1 << 20
+# One batch of retries: a sixth of a second on a link of 100 Mbit/s.
+RETRIED_BYTES_MAX: Final = 2 << 20
 
 
 class WaitingProposals:
@@ -35,6 +38,8 @@ class WaitingProposals:
         self._held = HeldProposals(raft.election_ticks)
         self.inflight = InflightProposals()
         self.retried_total = 0
+        self.backlog: list[Entry] = []  # lost, and not retried yet
+        self._last_retry_id = 0
         self.entries: list[Entry] = []
         self._as_leader: list[tuple[int, Entry]] = []  # (the only term in which it may be proposed, entry)
 
@@ -73,10 +78,12 @@ class WaitingProposals:
         raft = self._raft
         lost = self.inflight.take_lost(raft.applied_term)
         if lost:
-            wanted = [entry for entry in lost if requests.is_wanted(retry_id(entry))]
-            self.retried_total += len(wanted)
-            self.entries = wanted + self.entries
-        if self.is_empty or self.inflight.is_before(raft.term):
+            self.backlog = lost + self.backlog
+        if self.inflight.is_before(raft.term):
+            return
+        if self.backlog and self._last_retry_id not in self.inflight:
+            self.entries = self._take_retries(requests) + self.entries
+        if self.is_empty:
             return
         entries, as_leader = self.take()
         if raft.is_leader or not self._retries:
@@ -87,6 +94,15 @@ class WaitingProposals:
             self._propose([entry for entry in entries if not retry_id(entry)], is_bound=False)
         if self._retries:
             self.inflight.add(entries, raft.term)
+
+    def _take_retries(self, requests: Requests) -> list[Entry]:
+        wanted = [entry for entry in self.backlog if requests.is_wanted(retry_id(entry))]
+        batch = take_within(wanted, 0, len(wanted), RETRIED_BYTES_MAX)
+        self.backlog = wanted[len(batch) :]
+        self.retried_total += len(batch)
+        if self.backlog:
+            self._last_retry_id = retry_id(batch[-1])
+        return batch
 
     def _propose(self, entries: list[Entry], *, is_bound: bool) -> None:
         bytes_max = NO_LIMIT if self._raft.is_leader else FORWARDED_BYTES_MAX
@@ -107,6 +123,7 @@ class WaitingProposals:
         """Never propose these requests again; return the ids of those that still waited here, and are in no log."""
         for request_id in request_ids:
             self.inflight.forget(request_id)
+        self.backlog = [entry for entry in self.backlog if retry_id(entry) not in request_ids]
         taken = self._remove(
             lambda entry: isinstance(entry.request, Proposal) and entry.request.request_id in request_ids
         )
