@@ -9,11 +9,12 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import MemberRemoved
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
-from etcdkit.sim.run import run_seed
+from etcdkit.server.membership.removals import Removals
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change, remove_change
 from etcdkit.storage.wal.reader import read_contents
 from etcdkit.storage.wal.record import WalSnapshot
+from tests.sim.scripted import ScriptedRun, script
 from tests.unit.event_loop import run, until
 from tests.unit.server.member_on_disk import MemberOnDisk, open_member
 
@@ -76,6 +77,24 @@ def test_a_removed_leader_leads_until_another_member_tells_it(tmp_path: Path) ->
     run(scenario())
 
 
-def test_power_fails_everywhere_right_after_the_leader_was_removed() -> None:
+@script(commit_interval_seconds=10.0, pre_vote=True, check_quorum=True)  # the stores do not save the removal in time
+def power_fails_everywhere_after_a_removal(run):
     """Of four voters one never ran. The two that remain must know that they are two of three."""
-    assert run_seed(3619).fault == ""
+    leader, follower, removed = run.wait_idle()
+    run.cluster.add_member(leader, is_learner=False, is_absent=True)
+    run.wait(lambda: run.trace.counts["done"])
+    run.cluster.remove_member(leader, removed.member_id)
+    run.wait(lambda: removed.is_removed)
+    for member in (leader, follower):
+        run.restart(member, power=True)
+    run.sleep(10.0)
+    assert run.cluster.leader() is not None, "no leader after the power failure"
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_a_removal_survives_a_power_failure_only_because_its_commit_is_written(monkeypatch, seed):
+    assert ScriptedRun(power_fails_everywhere_after_a_removal, seed).find_fault() == ""
+
+    monkeypatch.setattr(Removals, "on_applied", lambda *_: None)
+
+    assert "no leader after the power failure" in ScriptedRun(power_fails_everywhere_after_a_removal, seed).find_fault()
