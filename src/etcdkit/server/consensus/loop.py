@@ -486,8 +486,8 @@ class RaftLoop:
 
     def _settle(self, results: list[tuple[int, Result | None]]) -> None:
         inflight = self._proposals.inflight
-        if inflight.is_before(self._raft.term):
-            self.schedule()  # these entries may show that proposals are lost, and others wait behind those
+        if inflight.is_before(self._raft.term) or self._proposals.backlog:
+            self.schedule()  # these entries may show that proposals are lost, or make room for the next retries
         for request_id, _ in results:
             inflight.forget(request_id)
 
