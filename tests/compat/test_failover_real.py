@@ -1,6 +1,7 @@
 """Failover with real processes: under upstream leaders, and with TLS and a password."""
 
 import http.client
+import re
 import socket
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +15,7 @@ from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.constants import MSG_PROP
 from etcdkit.state.request.proposal import PUT, InternalEncoder
 from tests.clients.machine import go_etcd
+from tests.e2e.slow_disk import changing_disk, set_sync_ms
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import reference_binary
@@ -147,3 +149,20 @@ def test_an_upstream_leader_keeps_its_election_timeout(tmp_path, fault):
             cluster.ctl("member", "remove", f"{led.leader:x}", at=first)
         wait_until(lambda: status(cluster, first).leader not in (0, led.leader), "the next leader")
         assert first.count("the leader is gone") == second.count("the leader is gone") == 0
+        own, ended = status(cluster, first).header.member_id, f"(lost leader|changed leader from) {led.leader:x} "
+        wait_until(lambda: re.search(f'"raft.node: {own:x} {ended}', first.log), "the log line")
+        for member in cluster.members:
+            assert re.search(r'"raft.node: \w+ elected leader \w+ at term \d+"', member.log)
+
+
+def test_a_slow_sync_is_logged(tmp_path):
+    disk = changing_disk(tmp_path)
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], environment=disk) as cluster:
+        (member,) = cluster.members
+        set_sync_ms(tmp_path, member.running.process.pid, 1100)
+        with cluster.client() as client:
+            client.kv.put(b"k", b"")
+        set_sync_ms(tmp_path, member.running.process.pid, 0)
+        wait_until(lambda: member.count("slow fdatasync"), "the warning")
+        durations = re.findall(r'"msg":"slow fdatasync","took":"([^"]+)","expected-duration":"1s"', member.log)
+        assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)

@@ -191,6 +191,7 @@ class Server:
             apply_times=self.apply_times,
             stopwatch=self.environment.stopwatch,
             retries=self.settings.fast_failover,
+            log=self.log,
         )
 
     def _limit(self, config: RaftConfig) -> RaftConfig:

@@ -20,6 +20,7 @@ Work beside the change of state must not do that: see base.isolation.
 from __future__ import annotations
 
 import asyncio
+import logging
 import time
 from collections import deque
 from collections.abc import Callable
@@ -28,6 +29,7 @@ from typing import Final
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.isolation import report_failure
+from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
@@ -80,6 +82,7 @@ class RaftLoop:
         apply_times: Stopwatch | None = None,
         stopwatch: Callable[[], float] = time.perf_counter,
         retries: bool = True,
+        log: logging.Logger | None = None,
     ) -> None:
         """Without `apply_times`, apply times are not measured."""
         self._loop = loop
@@ -102,6 +105,7 @@ class RaftLoop:
             stopwatch=stopwatch,
             install=self._install,
             on_written=self._on_written,
+            log=log or silent_logger(),
         )
         self._outbox = Outbox()
         self._read_timer = ReadTimer(loop, self._on_late_read)

@@ -231,6 +231,7 @@ class RaftNode:
         if self._durable_responses:
             effects.messages, self._durable_responses = self._durable_responses, []
         if ready.soft_state is not None and ready.soft_state.leader_id != self._leader_id:
+            self._log_leader_change(ready.soft_state.leader_id)
             self._leader_id = ready.soft_state.leader_id
             effects.leader_changed = True
         for state in ready.read_states:
@@ -245,6 +246,16 @@ class RaftNode:
         if effects.write is not None and effects.messages:
             self._delay_vote_requests(effects, effects.write)
         return effects
+
+    def _log_leader_change(self, leader_id: int) -> None:
+        """Runbooks search for these texts. Upstream: raft/node.go."""
+        if not leader_id:
+            change = f"lost leader {self._leader_id:x}"
+        elif not self._leader_id:
+            change = f"elected leader {leader_id:x}"
+        else:
+            change = f"changed leader from {self._leader_id:x} to {leader_id:x}"
+        self._raft.logger.info(f"raft.node: {self.id:x} {change} at term {self.term}")
 
     def _delay_vote_requests(self, effects: Effects, write: Write) -> None:
         """Ask for votes only when the new term is on disk, as etcd does.

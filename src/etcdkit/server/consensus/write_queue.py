@@ -14,9 +14,11 @@ A snapshot from a leader is one long write. Later writes wait until it is instal
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from etcdkit.base.log import Duration, log_warn
 from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.server.consensus.disk_thread import DiskThread
 from etcdkit.server.consensus.effects import Write
@@ -32,6 +34,8 @@ INLINE_PROPOSALS_ALONE_MAX: Final = 128
 INLINE_BYTES_MAX: Final = 1 << 20
 # Writes are encoded on the loop. A job takes no further writes once it has so many entries: about 5 ms.
 JOB_ENTRIES_MAX: Final = 4000
+# Upstream's warnSyncDuration.
+SLOW_SYNC_SECONDS: Final = 1.0
 
 
 class WriteAheadLog(Protocol):
@@ -78,6 +82,7 @@ class WriteQueue:
         stopwatch: Callable[[], float],
         install: Callable[[Write], None],
         on_written: Callable[[list[Write], BaseException | None], None],
+        log: logging.Logger,
     ) -> None:
         """`install` begins to install a snapshot; `finished` must be called at its end.
 
@@ -90,6 +95,7 @@ class WriteQueue:
         self._stopwatch = stopwatch
         self._install = install
         self._on_written = on_written
+        self._log = log
         self._waiting: list[Write] = []  # for the disk thread, in log order
         # A batch that is written but not synced: it may be applied, but not acknowledged. None between turns.
         self._unsynced: WalBatch | None = None
@@ -181,16 +187,20 @@ class WriteQueue:
                 self._note_inline(self._stopwatch() - started)
         self._raft.persisted(write)
 
-    def _note_inline(self, seconds: float) -> None:
-        self.inline_seconds += seconds
+    def _note_written(self, seconds: float) -> None:
         self.written_count += 1
         self.written_seconds += seconds
+        if seconds > SLOW_SYNC_SECONDS:
+            log_warn(self._log, "slow fdatasync", took=Duration(seconds), expected_duration=Duration(SLOW_SYNC_SECONDS))
+
+    def _note_inline(self, seconds: float) -> None:
+        self.inline_seconds += seconds
+        self._note_written(seconds)
         self._sync_here.note_inline(seconds)
 
     def _finish(self, writes: list[Write], job: WriteJob, error: BaseException | None) -> None:
         self.is_writing = False
-        self.written_count += 1
-        self.written_seconds += job.sync_seconds
+        self._note_written(job.sync_seconds)
         self._sync_here.note_thread(job.total_seconds(), job.sync_seconds)
         self._on_written(writes, error)
 
