@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
 from typing import Final, Protocol
 
 from etcdkit.base.log import log_warn
@@ -21,6 +22,8 @@ from etcdkit.pb.rpc_table import RPC_BY_NAME
 GRACE_SECONDS: Final = 0.2
 # Enough for two elections with the default timeout, and half of what `docker stop` allows.
 DRAIN_SECONDS_MAX: Final = 5.0
+# The last answers take a few turns. Only a client that does not read, or has sent half a request, needs this long.
+LAST_ANSWERS_SECONDS_MAX: Final = 1.0
 POLL_SECONDS: Final = 0.01
 
 _OPEN_ENDED_RPCS: Final = (
@@ -71,3 +74,12 @@ async def drain(services: Drainable, fatal: asyncio.Future[BaseException], log: 
         if elapsed >= DRAIN_SECONDS_MAX:
             log_warn(log, "stopping with client requests still in progress", waited_seconds=DRAIN_SECONDS_MAX)
             return
+
+
+async def wait_last_answers(is_answering: Callable[[], bool]) -> None:
+    """Wait until the calls that were ended have written their errors."""
+    # Counted, not timed: a process that stalls must still get its turns.
+    for _ in range(round(LAST_ANSWERS_SECONDS_MAX / POLL_SECONDS)):
+        if not is_answering():
+            return
+        await asyncio.sleep(POLL_SECONDS)

@@ -11,7 +11,7 @@ from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
 from etcdkit.base.log import log_info
 from etcdkit.base.tasks import run_on_thread
-from etcdkit.embed.drain import is_open_ended
+from etcdkit.embed.drain import is_open_ended, wait_last_answers
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import stage_of
@@ -87,6 +87,7 @@ class Services:
             on_leaderless=api.cut_leaderless,
             on_status_change=self._on_status_change,
             on_failure=self._refuse_all,
+            end_calls=self._end_http_calls,
         )
         # The metrics of gRPC have the same labels as etcd's.
         top_path = RPC_BY_NAME["Traffic/Top"].path
@@ -202,6 +203,19 @@ class Services:
         if self._late_clients.waiting or self._grpc.is_busy(is_open_ended):
             return True
         return self._web is not None and self._web.clients.is_busy(is_open_ended)
+
+    async def _end_http_calls(self) -> None:
+        """Unlike gRPC calls, these are answered by tasks, which must run before the connections close."""
+        server, web = self._server, self._web
+        if web is None:
+            return
+        for session in self._grpc.endpoint.sessions():
+            session.goaway()  # a client may retry a call that arrives from now on
+        self._api.end_local_calls()
+        if not server.raft_loop.has_failed:  # otherwise their queued events may not be on disk
+            server.state.v2store.watchers.end_all()
+            server.v2_keys.wake_watchers()
+        await wait_last_answers(lambda: web.running_requests > 0)
 
     def close_gracefully(self) -> None:
         """End all calls with the error `server stopped`; connections close once that is sent."""

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from starlette.routing import BaseRoute
+from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.mount import SOCKET_PREFIXES, gateway_routes, note_ignored_name
 from etcdkit.api.ops.app import build_metrics_app, build_ops_app
@@ -44,7 +45,8 @@ class Web:
         v2 = build_v2_api(server, config, leader_since, api.traffic)
         self._peer_channels = make_peer_channels(tls, server.log)
         middleware = _build_client_app(server, config, api, ops, v2.routes)
-        self.clients_app = add_dashboard(middleware, server, config, tls, ops, api.local, self._peer_channels)
+        self.running_requests = 0  # of clients, over HTTP/1.1, HTTP/2 and WebSockets
+        self._clients_app = add_dashboard(middleware, server, config, tls, ops, api.local, self._peer_channels)
         plain = None
         if v2.keys is not None:
             plain = PlainKeys(v2.keys, middleware, server.state.v2store, lambda: server.service.is_stopped, api.traffic)
@@ -60,6 +62,13 @@ class Web:
         )
         self.peers = HttpServer(self.peers_app, loop=loop)
         self.metrics = HttpServer(build_metrics_app(ops, server.log), loop=loop)
+
+    async def clients_app(self, scope: Scope, receive: Receive, send: Send) -> None:
+        self.running_requests += 1
+        try:
+            await self._clients_app(scope, receive, send)
+        finally:
+            self.running_requests -= 1
 
     def close_gracefully(self) -> None:
         """Close idle connections now, the others after their current response."""

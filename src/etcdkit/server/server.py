@@ -395,6 +395,7 @@ class Server:
             await self.cluster.leader_transfer.try_transfer_leadership()
         self.cluster.reconfiguration.stop()
         self.service.stop()
+        await self._listener.end_calls()
 
     async def stop(self) -> None:
         """End all tasks, and wait until the last writes are on disk. Then only `close` may follow."""

@@ -16,7 +16,7 @@ from typing import Final
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.queue_calls import local_queue
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream, unary_that_waits
-from etcdkit.base.errors import UNKNOWN, EtcdError, LeaseNotFound
+from etcdkit.base.errors import UNKNOWN, EtcdError, LeaseNotFound, Stopped
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.client.rpc.queue import Place, Queue
 from etcdkit.client.rpc.request import compare, put_request, txn_request
@@ -87,6 +87,8 @@ class ElectionApi:
             async with aclosing(queue.observe()) as leaders:
                 async for leader in leaders:
                     await waiting.write(_leader_response(leader))
+        except Stopped:
+            raise
         except EtcdError:
             return
 

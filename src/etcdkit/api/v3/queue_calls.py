@@ -1,6 +1,7 @@
 """The calls of a lock or an election inside the member, made for the client that asked for it.
 
-Their errors keep their text, but the code becomes Unknown, as with etcd, whose services use its own client.
+Their errors keep their text, but the code becomes Unknown, as with etcd, whose services use its own client. Only a
+stop remains Unavailable, so that the client calls another member.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 from google.protobuf.message import Message
 
 from etcdkit.api.v3.local import LocalMethods, Origin
-from etcdkit.base.errors import UNKNOWN, EtcdError
+from etcdkit.base.errors import UNKNOWN, EtcdError, Stopped
 from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.queue import Queue
 from etcdkit.pb import rpc_pb2
@@ -25,7 +26,7 @@ class QueueCalls:
         try:
             answer = await self._methods.unary(target.path, request.SerializeToString(), self._origin)
         except EtcdError as error:
-            raise EtcdError(error.text, UNKNOWN) from error
+            raise _for_client(error) from error
         return target.answer.FromString(answer)
 
     def watch(self, request: rpc_pb2.WatchCreateRequest) -> QueueWatch:
@@ -46,10 +47,14 @@ class QueueWatch:
                 await self._stream.send(request.SerializeToString())
             return rpc_pb2.WatchResponse.FromString(await self._stream.receive_only())
         except EtcdError as error:
-            raise EtcdError(error.text, UNKNOWN) from error
+            raise _for_client(error) from error
 
     def close(self) -> None:
         self._stream.cancel()
+
+
+def _for_client(error: EtcdError) -> EtcdError:
+    return Stopped() if error.text == Stopped.text else EtcdError(error.text, UNKNOWN)
 
 
 def local_queue(methods: LocalMethods, origin: Origin, name: bytes) -> Queue:

@@ -5,7 +5,7 @@ each turn    cork > deliver answers > write watch events > flush
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from etcdkit.state.apply.applier import Result
@@ -13,6 +13,10 @@ from etcdkit.state.apply.applier import Result
 
 def _nothing() -> None:
     """Do nothing."""
+
+
+async def _end_no_calls() -> None:
+    """A server without an API has none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
@@ -33,3 +37,5 @@ class ApiListener:
     on_leaderless: Callable[[], None] = _nothing  # there was no leader for too long: end calls that require one
     on_status_change: Callable[[], None] = _nothing  # leader, membership, or authentication may have changed
     on_failure: Callable[[], None] = _nothing  # the member has failed: answer nothing more
+    # The member stops, and proposes nothing more: answer the calls that still wait.
+    end_calls: Callable[[], Awaitable[None]] = _end_no_calls
