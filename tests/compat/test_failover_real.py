@@ -150,9 +150,9 @@ def test_an_upstream_leader_keeps_its_election_timeout(tmp_path, fault):
         wait_until(lambda: status(cluster, first).leader not in (0, led.leader), "the next leader")
         assert first.count("the leader is gone") == second.count("the leader is gone") == 0
         own, ended = status(cluster, first).header.member_id, f"(lost leader|changed leader from) {led.leader:x} "
-        wait_until(lambda: re.search(f'"raft.node: {own:x} {ended}', first.log), "the log line")
+        wait_until(lambda: re.search(f'"raft.node: {own:x} {ended}', first.log_path.read_text()), "the log line")
         for member in cluster.members:
-            assert re.search(r'"raft.node: \w+ elected leader \w+ at term \d+"', member.log)
+            assert re.search(r'"raft.node: \w+ elected leader \w+ at term \d+"', member.log_path.read_text())
 
 
 def test_a_slow_sync_is_logged(tmp_path):
@@ -164,5 +164,7 @@ def test_a_slow_sync_is_logged(tmp_path):
             client.kv.put(b"k", b"")
         set_sync_ms(tmp_path, member.running.process.pid, 0)
         wait_until(lambda: member.count("slow fdatasync"), "the warning")
-        durations = re.findall(r'"msg":"slow fdatasync","took":"([^"]+)","expected-duration":"1s"', member.log)
+        durations = re.findall(
+            r'"msg":"slow fdatasync","took":"([^"]+)","expected-duration":"1s"', member.log_path.read_text()
+        )
         assert durations and all(float(took.removesuffix("s")) > 1 for took in durations)
