@@ -97,20 +97,26 @@ class ClusterAdministration:
             timeout_seconds=timeout_seconds,
             log=log,
         )
+        self._watch_leader(environment, settings, raft, raft_loop, peers, tasks)
+        self._watch_versions(environment, settings, raft, peers)
+
+    def _watch_leader(
+        self,
+        environment: Environment,
+        settings: ServerSettings,
+        raft: RaftNode,
+        raft_loop: RaftLoop,
+        peers: Peers,
+        tasks: TaskOwner,
+    ) -> None:
+        transfer = self.leader_transfer
         self.failover: Failover = Failover(
-            settings, peers.network, raft=raft, raft_loop=raft_loop, transfer=self.leader_transfer, tasks=tasks, log=log
+            settings, peers.network, raft=raft, raft_loop=raft_loop, transfer=transfer, tasks=tasks, log=self._log
         )
         peers.report_to(self.failover, self.reconfiguration)
         self.leader_placement = LeaderPlacement(
-            environment,
-            settings,
-            membership,
-            raft=raft,
-            raft_loop=raft_loop,
-            transfer=self.leader_transfer,
-            tasks=tasks,
+            environment, settings, self._membership, raft=raft, raft_loop=raft_loop, transfer=transfer, tasks=tasks
         )
-        self._watch_versions(environment, settings, raft, peers)
 
     def _watch_versions(self, environment: Environment, settings: ServerSettings, raft: RaftNode, peers: Peers) -> None:
         log, fetch, timeout_seconds = environment.log, environment.fetch, settings.request_timeout_seconds

@@ -91,7 +91,7 @@ class DiskPace:
             self.slow_looks += 1
 
 
-class Backoff:
+class DoublingPause:
     """A pause that doubles with each attempt."""
 
     def __init__(self, *, first_seconds: float, max_seconds: float) -> None:
@@ -135,8 +135,8 @@ class LeaderPlacement:
         self._frozen_ticks = 0
         self._held_until = -inf
         self._hold_seconds = HOLD_SECONDS_FIRST
-        self._transfer_pause = Backoff(first_seconds=PAUSE_SECONDS_FIRST, max_seconds=PAUSE_SECONDS_MAX)
-        self._probe_pause = Backoff(first_seconds=PROBE_PAUSE_SECONDS_FIRST, max_seconds=PROBE_PAUSE_SECONDS_MAX)
+        self._transfer_pause = DoublingPause(first_seconds=PAUSE_SECONDS_FIRST, max_seconds=PAUSE_SECONDS_MAX)
+        self._probe_pause = DoublingPause(first_seconds=PROBE_PAUSE_SECONDS_FIRST, max_seconds=PROBE_PAUSE_SECONDS_MAX)
         self._is_trying = False
         self._stays_in_term = 0  # the last term for which the log says that no voter is better
 
