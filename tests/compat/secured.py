@@ -16,7 +16,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.method import Method
 from etcdkit.client.rpc.request import watch_request
 from etcdkit.pb import rpc_pb2 as pb
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary

@@ -20,7 +20,6 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState
 from etcdkit.pb.rpc_pb2 import HashResponse
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.bolt.import_bolt import open_or_import
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
@@ -30,6 +29,7 @@ from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.exports import export_to_file
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, reference_binary, start_reference_etcd
+from tests.unit.storage.stored import open_or_import
 
 KEYS = 20_000
 PER_TXN = 100

@@ -27,7 +27,9 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.server.bootstrap.join_cluster import is_bootstrapped, join
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.server.bootstrap.recover import Folders, Identity, force, recover
+from etcdkit.server.bootstrap.recover import Identity, force, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.wal import WalContents, WalSnapshot, read_contents
 from etcdkit.transport.http1.fetch import fetch
 from tests.ours import ours_binary
@@ -350,9 +352,9 @@ def test_what_is_forced_is_what_a_real_member_forces(stopped: Cluster, tmp_path:
     with start_reference_etcd(tmp_path, name="m1", data_dir=tmp_path / "real", flags=("--force-new-cluster",)):
         theirs = read_wal(tmp_path / "real")
     member = tmp_path / "ours" / "member"
-    folders = Folders(member=member, wal=member / "wal")
+    folders = DataDir(member.parent, member / "wal")
     identity = Identity(name="m1", initial_advertise_peer_urls=("http://x:1",), initial_cluster_token="")
-    ours = recover(folders, identity)
+    ours = recover(plan_start(folders), identity)
     force(ours)
     ours.wal.close()
 

@@ -70,19 +70,17 @@ def test_a_restore_by_upstream_replaces_the_store_and_upstream_then_refuses(host
     host.shell(REPLACE)
 
     assert host.swap("new") == "good"
-    for _ in range(2):  # the second start finds the empty db that the first one left
-        with pytest.raises(RuntimeError, match="exited with"):
-            host.swap("wrong", go_etcd(version) / "etcd")
+    with pytest.raises(RuntimeError, match="exited with"):
+        host.swap("wrong", go_etcd(version) / "etcd")
     assert host.swap("newer") == "new"
-    assert not (host.member / "snap/db").exists()
 
 
 @pytest.mark.parametrize(
     ("script", "flag"),
-    [(REPLACE, "--auto-join"), (OVERLAY, "--snapshot-count=2"), (f"{REPLACE}; rm $M/store/marked", "--name=default")],
-    ids=["auto-join", "beside old snapshots", "store of an earlier release"],
+    [(REPLACE, "--auto-join"), (OVERLAY, "--snapshot-count=2")],
+    ids=["auto-join", "beside old snapshots"],
 )
-def test_a_restore_is_served_and_the_old_data_is_kept(host, script, flag):
+def test_a_restore_is_served_beside_what_the_script_has_left(host, script, flag):
     host.flags.append(flag)
     host.restore_after_mistake(ours_binary("etcdutl"), flags="")
     old_snapshots = {path.name for path in host.member.glob("snap/*.snap")}
@@ -90,10 +88,7 @@ def test_a_restore_is_served_and_the_old_data_is_kept(host, script, flag):
 
     assert host.swap("new") == "good"
     assert host.swap("newer") == "new"
-    (aside,) = host.member.glob("replaced-*")
-    assert script != OVERLAY or old_snapshots == {path.name for path in aside.glob("member/snap/*.snap")}
-    host.shell(f"mv {aside} old; rm -r data; {ours_binary('etcdutl')} snapshot restore old --data-dir data")
-    assert host.swap("") == "mistake"
+    assert script != OVERLAY or old_snapshots == {path.stem for path in host.member.glob("snap/*.unused")}
 
 
 def test_the_db_of_a_restore_is_enough_and_upstream_does_not_serve_the_log_alone(host):
@@ -109,36 +104,28 @@ def test_the_db_of_a_restore_is_enough_and_upstream_does_not_serve_the_log_alone
 
 
 @pytest.mark.parametrize("version", GO_VERSIONS)
-@pytest.mark.parametrize("snapshot_count", [1, 1000])
-def test_after_a_migration_upstream_serves_the_current_data_or_refuses(host, version, snapshot_count):
+def test_after_a_migration_upstream_refuses_and_changes_nothing(host, version):
     upstream = go_etcd(version) / "etcd"
-    host.flags.append(f"--snapshot-count={snapshot_count}")
     host.swap("old", upstream)
     assert host.swap("ours") == "old"
-    assert not (host.member / "snap/db").exists()
 
-    try:
-        assert host.swap("upstream", upstream) == "ours"
-        current = "upstream"
-    except RuntimeError as error:
-        assert "exited with" in str(error) and any(host.member.glob("snap/*.snap"))
-        current = "ours"
-
-    assert host.swap("") == current
+    with pytest.raises(RuntimeError, match="exited with"):
+        host.swap("wrong", upstream)
+    assert host.swap("") == "ours"
 
 
 @pytest.mark.parametrize(
     ("script", "served"),
     [
         ("rm -r $M/snap $M/wal", None),
-        ("rm -r $M/snap $M/store $M/wal/*.wal", None),
+        ("rm -r $M/snap $M/wal/*.wal", None),
         ("touch $M/wal/0.tmp $M/wal/x.wal.broken; rm $M/snap/* $M/wal/*.wal", None),
         ("rm -r $M/snap $M/wal; cp -r cold/* $M", "old"),
         ("cp -r cold/* $M", "old"),
         ("cp cold/snap/db $M/snap", "new"),
         ("rm -r $M/snap", "new"),
         ("mv $M was; mkdir $M; cp -r was/snap was/wal $M", "new"),
-        ("rm $M/store/marked $M/snap/keys-*; mv $M/snap/db.imported $M/snap/db", "new"),  # as earlier releases left it
+        ("rm $M/wal/store-id", "new"),
     ],
 )
 def test_other_scripts_give_the_data_that_upstream_would_serve(host, script, served):
@@ -149,24 +136,22 @@ def test_other_scripts_give_the_data_that_upstream_would_serve(host, script, ser
     host.shell(script)
 
     assert host.swap("") == served
-    assert not (host.member / "snap/db").exists()
 
 
 @pytest.mark.parametrize("flag", ["--name=default", "--auto-join"])
-def test_folders_that_are_mounted_late_get_their_store_back(host, flag):
+def test_folders_that_are_mounted_late_are_served(host, flag):
     host.flags.append(flag)
     host.swap("real")
     host.shell("mkdir volume; mv $M/snap $M/wal volume; mkdir $M/snap $M/wal")
     assert host.swap("meanwhile") is None  # as upstream
 
-    for script in ("rm -r $M/wal; mv volume/wal $M", "rm -r $M/snap; mv volume/snap $M; mv $M/replaced-* ."):
-        host.shell(script)
-        with pytest.raises(RuntimeError, match="not belong to"):
-            host.swap("")
+    host.shell("rm -r $M/wal; mv volume/wal $M")
+    with pytest.raises(RuntimeError, match="Check --data-dir, --wal-dir and their volumes"):
+        host.swap("")
     for command in ("snapshot restore data", "export-data-dir new --data-dir data"):
-        host.shell(f"{ours_binary('etcdutl')} {command} 2>&1 | grep 'does not belong to'")
+        host.shell(f"{ours_binary('etcdutl')} {command} 2>&1 | grep 'and their volumes'")
 
-    host.shell("mv replaced-* $M")
+    host.shell("rm -r $M/snap; mv volume/snap $M")
     assert host.swap("new") == "real"
     assert host.swap("") == "new"
 
@@ -179,7 +164,7 @@ def test_a_db_of_another_member_is_refused(host, tmp_path):
             client.put("k", "own")
     host.shell("cp other/data/member/snap/db $M/snap")
 
-    with pytest.raises(RuntimeError, match="has no log that continues it"):
+    with pytest.raises(RuntimeError, match="have no member in common"):
         host.swap("")
     host.shell("rm $M/snap/db")
     assert host.swap("") == "own"
@@ -191,7 +176,7 @@ def test_a_rescue_from_the_imported_file_prefers_the_verified_records_of_the_sto
     with host.serving() as client:
         client.put("later", "written-later")
         client.maintenance.defragment(f"127.0.0.1:{host.ports['client_port']}")  # no older state remains
-    host.shell("sed -i s/written-later/written-LATER/ $M/store/*/data.mdb; sed -i s/good/GOOD/ $M/snap/db.imported")
+    host.shell("sed -i s/written-later/written-LATER/ $M/snap/db; sed -i s/good/GOOD/ $M/snap/db.imported")
 
     host.shell(f"mv data old; {ours_binary('etcdutl')} snapshot restore old --data-dir data >report 2>&1")
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcdkit.base.errors import OUT_OF_RANGE
 from etcdkit.pb import rpc_pb2 as pb
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.compat.both import NEWER_VERSIONS, run_on_version
 from tests.compat.operations import Operation, generate

@@ -60,15 +60,7 @@ def log_ends_in_a_full_disk(member: Path) -> None:
 
 
 def store_lost(member: Path) -> None:
-    shutil.rmtree(member / "store")
-
-
-def store_pointer_lost(member: Path) -> None:
-    (member / "store/current").unlink()
-
-
-def store_pointer_garbled(member: Path) -> None:
-    (member / "store/current").write_bytes(b"\0" * 20)
+    (member / "snap/db").unlink()
 
 
 def store_cut_in_half(member: Path) -> None:
@@ -77,10 +69,7 @@ def store_cut_in_half(member: Path) -> None:
 
 def store_left_by_a_full_disk(member: Path) -> None:
     """A defragmentation did not fit: the unfinished version is there still."""
-    unfinished = member / "store/00000099"
-    unfinished.mkdir()
-    (unfinished / "building").touch()
-    (unfinished / "data.mdb").write_bytes(_data(member).read_bytes()[:20_000])
+    (member / "snap/db.tmp.99").write_bytes(_data(member).read_bytes()[:20_000])
 
 
 def leaf_zeroed(member: Path) -> None:
@@ -122,7 +111,7 @@ def newest_snapshot_garbled(member: Path) -> None:
 
 
 def lock_files_lost(member: Path) -> None:
-    for path in member.rglob("lock*"):
+    for path in member.rglob("*lock"):
         path.unlink()
 
 
@@ -141,7 +130,7 @@ def _end_of(log: Path) -> int:
 
 
 def _data(member: Path) -> Path:
-    return next(path for path in sorted(member.glob("store/*/data.mdb")) if not (path.parent / "building").exists())
+    return member / "snap/db"
 
 
 def _damage_page(member: Path, kind: int, content: bytes) -> None:

@@ -50,7 +50,7 @@ def refuse_writes_beyond(server: RunningEtcd, offset: int) -> None:
 
 
 def store_bytes(server: RunningEtcd) -> int:
-    return max(path.stat().st_size for path in server.data_dir.rglob("data.mdb"))
+    return max(path.stat().st_size for path in server.data_dir.rglob("db"))
 
 
 def check_end_and_recovery(home: Home, server: RunningEtcd, ledger: Ledger, reason: str) -> None:

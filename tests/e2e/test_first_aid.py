@@ -26,8 +26,8 @@ import pytest
 from etcdkit import admin
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.state.mvcc.key_value import key_of
 from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, OVERFLOW, PageFile, nodes_of
 from etcdkit.storage.bolt.reader import BoltReader
@@ -49,8 +49,6 @@ AFTER_END: Final = "what was written after raft index"
 # Damage of one kind: nothing may be missing.
 ALONE: Final[Sequence[Damage]] = [
     damage.store_lost,
-    damage.store_pointer_lost,
-    damage.store_pointer_garbled,
     damage.store_cut_in_half,
     damage.store_left_by_a_full_disk,
     damage.leaf_zeroed,
@@ -203,7 +201,7 @@ def test_what_is_lost_is_on_no_page_any_more_and_is_named(
 
 def readable_content(path: Path) -> bytes:
     """Return a file's content, without what is left of the two records that reach into a lost sector of the log."""
-    if path.name == "data.mdb":
+    if path.name == "db":
         with closing(PageFile(path)) as file:
             return b"".join(used_part(file, number) for number in range(file.count_pages()))
     content = path.read_bytes()
@@ -232,7 +230,6 @@ def is_in(content: bytes, key: bytes, value: bytes) -> bool:
     [
         damage.log_lost,
         damage.log_sector_zeroed,
-        damage.store_pointer_lost,
         damage.store_cut_in_half,
         damage.leaf_zeroed,
         damage.branch_zeroed,

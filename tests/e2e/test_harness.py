@@ -41,7 +41,7 @@ def test_a_hung_member_takes_connections_answers_nothing_and_is_stopped(tmp_path
 
 def test_a_small_disk_has_the_data_and_ends_with_the_cluster(tmp_path):
     with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], small_disk=("m0", 100 * MIB)) as cluster:
-        assert "data.mdb" in {path.name for path in cluster.disk.path.rglob("*")}
+        assert "db" in {path.name for path in cluster.disk.path.rglob("*")}
         assert cluster.disk.free_bytes < 100 * MIB - 64_000_000, "the log has reserved its space, as shipped"
 
     assert not cluster.disk.path.exists()

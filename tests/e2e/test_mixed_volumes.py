@@ -7,7 +7,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.embed import open_server
 from etcdkit.server.bootstrap.from_snapshot import restore
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
@@ -37,6 +37,8 @@ def test_a_store_is_refused_if_the_log_has_its_last_entry_in_another_term(tmp_pa
     run(live(tmp_path / "old", tmp_path / "old-wal", puts=5))
     for puts in (1, 9):
         run(live(tmp_path / "new", tmp_path / "new-wal", puts))
+
+    (tmp_path / "new-wal/store-id").unlink()
 
     with pytest.raises(StorageError, match="of term 2, which the log lacks"):
         run(live(tmp_path / "old", tmp_path / "new-wal"))
@@ -71,16 +73,17 @@ def test_a_missing_log_is_refused_before_anything_is_created(tmp_path):
     assert not (tmp_path / "mount").exists()
 
 
-@pytest.mark.parametrize("step", ["check_same_cluster", "making_store", "open_backend"])
+@pytest.mark.parametrize("step", ["recover", "settle_version", "open_backend"])
 def test_a_volume_that_arrives_during_a_start_keeps_its_files(tmp_path, monkeypatch, step):
     volume, point, original = tmp_path / "volume", tmp_path / "point", getattr(open_server, step)
     run(live(volume / "data", volume / "wal", puts=3))
     before = set(volume.rglob("*"))
 
-    def mount_first(*arguments):
+    def mount_first(*arguments, **options):
+        point.mkdir(exist_ok=True)
         point.rename(tmp_path / "hidden")
         point.symlink_to(volume)
-        return original(*arguments)
+        return original(*arguments, **options)
 
     monkeypatch.setattr(open_server, step, mount_first)
     with pytest.raises(StorageError):
@@ -96,6 +99,7 @@ def test_a_refused_migration_leaves_the_directory_to_upstream(tmp_path):
     run(live(source, source / "member/wal", puts=5))
     export_data_dir(DataDir(source), data)
     run(live(tmp_path / "other", tmp_path / "short-wal"))
+    (tmp_path / "short-wal/store-id").unlink()
     before = set(data.rglob("*"))
 
     with pytest.raises(StorageError, match="but the log ends at"):

@@ -40,10 +40,10 @@ def test_the_command_in_the_refusal_saves_the_data(tmp_path: Path) -> None:
     before = files_below(data_dir)
     environment = clean_environment()
     environment["PATH"] = f"{ours_binary('etcdutl').parent}{os.pathsep}{environment['PATH']}"
-    subprocess.run(reason.rpartition(" all that is left: ")[2], shell=True, env=environment, check=True)
+    subprocess.run(reason.rpartition(" run: ")[2], shell=True, env=environment, check=True)
 
     assert files_below(data_dir) == before
-    with StoreReader(data_dir / "member/store") as old, BoltReader(f"{data_dir}.restored/member/snap/db") as new:
+    with StoreReader(data_dir / "member/snap/db") as old, BoltReader(f"{data_dir}.restored/member/snap/db") as new:
         records = [item for items in old.iterate(b"key") for item in items]
         assert len(records) == 40
         assert [item for items in new.iterate(b"key") for item in items] == records

@@ -8,33 +8,42 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import threading
 import urllib.request
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
 from etcdkit import Client, EtcdError
 from etcdkit.server.bootstrap.from_snapshot import check_digest
-from etcdkit.storage.bolt.import_bolt import read_consistent_index
 from tests.e2e.writers import Ledger
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import start_reference_etcd
 from tests.reference_cluster import start_reference_cluster
 from tests.small_disk import MIB, small_disk
+from tests.unit.storage.stored import read_consistent_index
 
 STORE_BYTES = 16 * MIB
 DISK_BYTES = 64_000_000 + 5 * STORE_BYTES
 SHARES = (0.2, 0.2, 0.8, 0.8, 1.5, 1.5)
 NO_SPACE = "no space left on device"
-OWN_FILES = ["0000000000000000-0000000000000000.wal", "data.mdb"]
+OWN_FILES = ["0000000000000000-0000000000000000.wal", "db"]
 SHORT_LOG = ("--experimental-snapshot-catchup-entries=5",)
 
 
+def has_only_named_files(disk):
+    """A replaced store has no name, and keeps its space until it is closed."""
+    with suppress(FileNotFoundError):
+        named = sum(path.stat().st_blocks * 512 for path in disk.path.rglob("*"))
+        return not any(disk.path.rglob("db.tmp.*")) and shutil.disk_usage(disk.path).used - named < MIB
+    return False
+
+
 def wait_tidy(disk):
-    """Wait until the replaced store has given its space back: its folder is removed last."""
-    wait_until(lambda: len(list(disk.path.glob("data/member/store/0*"))) == 1)
+    """Wait until the replaced store has given its space back."""
+    wait_until(lambda: has_only_named_files(disk))
     assert disk.large_files() == OWN_FILES
 
 
@@ -44,7 +53,7 @@ def wait_tidy_after_snapshot(disk, learner):
     def is_tidy():
         indexes = re.findall(r"ignored snapshot \[index: (\d+)", learner.log_path.read_text())
         ignored = {f"{int(index):016x}.snap.db" for index in indexes}
-        has_one_store = len(list(disk.path.glob("data/member/store/0*"))) == 1
+        has_one_store = has_only_named_files(disk)
         return has_one_store and [name for name in disk.large_files() if name not in ignored] == OWN_FILES
 
     wait_until(is_tidy)
@@ -59,7 +68,7 @@ def fill(client, member):
     """Return when the store is on the disk."""
     for number in range(STORE_BYTES // MIB):
         client.put(f"large/{number}", os.urandom(MIB))
-    wait_until(lambda: max(path.stat().st_size for path in member.data_dir.rglob("data.mdb")) > STORE_BYTES)
+    wait_until(lambda: max(path.stat().st_size for path in member.data_dir.rglob("db")) > STORE_BYTES)
 
 
 @contextmanager

@@ -69,7 +69,7 @@ def start(folder):
 
 
 def data_file(folder):
-    return max(folder.glob("*.etcd/member/store/*/data.mdb"))
+    return max(folder.glob("*.etcd/member/snap/db"))
 
 
 def write_round(member, number):
@@ -246,7 +246,7 @@ def run_trial(seed, folder, copies, right):
         except NoAnswer as error:
             code = wait_until(member.process.poll, f"seed {seed}: the exit after {error!r}")
     log = member.log_path.read_text(errors="replace")
-    assert code > 0 and "data.mdb is " in log and "etcdutl snapshot restore" in log, f"seed {seed}: {log[-3000:]}"
+    assert code > 0 and "snap/db is " in log and "etcdutl snapshot restore" in log, f"seed {seed}: {log[-3000:]}"
     return "crash with advice" if "etcd: crashed with" in log else "exit with advice"
 
 
@@ -274,7 +274,7 @@ def test_a_crash_inside_lmdb_leaves_advice(tmp_path):
         with suppress(NoAnswer):
             call(member, "maintenance/hashkv")
         assert member.process.wait(PATIENCE_SECONDS) == 2
-    assert f"SIGBUS. The usual cause is that {member.data_dir}/member/store/" in member.log_path.read_text()
+    assert f"SIGBUS. The usual cause is that {member.data_dir}/member/snap/db" in member.log_path.read_text()
 
 
 def test_a_damaged_leader_exits_and_the_others_go_on(tmp_path):
@@ -282,7 +282,7 @@ def test_a_damaged_leader_exits_and_the_others_go_on(tmp_path):
         tmp_path, 3, binaries=[ours_binary("etcd")] * 3, tls=True, password="secret"
     ) as cluster:
         leader = cluster.leader()
-        [path] = leader.data_dir.glob("member/store/*/data.mdb")
+        path = leader.data_dir / "member/snap/db"
         with cluster.client(leader) as client:
             client.kv.put(b"account", b"balance=1000")
             wait_until(lambda: b"balance=1000" in path.read_bytes())
@@ -290,7 +290,7 @@ def test_a_damaged_leader_exits_and_the_others_go_on(tmp_path):
             with pytest.raises(EtcdError):
                 list(client.maintenance.snapshot())
         assert leader.running.process.wait(PATIENCE_SECONDS) == 1
-        assert leader.count(f"{path} is damaged: in the bucket key, revision 2 does not match its checksum")
+        assert leader.count(f"{path} is corrupt: in the bucket key, revision 2 does not match its checksum")
         leader.stop()
         cluster.wait_until_healthy()
         with cluster.client(*[member for member in cluster.members if member is not leader]) as client:

@@ -16,7 +16,7 @@ import pytest
 from etcdkit.admin.advice import report_of
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, kind_of, read_free_pages
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
@@ -34,10 +34,10 @@ def overwrite(path, offset, content):
 
 
 def damage_store(member, random):
-    paths = list(member.glob("store/*/data.mdb"))
+    paths = list(member.glob("snap/db"))
     kind = random.choice(["page", "page", "page", "noise", "sector", "sector", "meta", "cut", "lost"])
     if not paths or kind == "lost":
-        shutil.rmtree(member / "store", ignore_errors=True)
+        (member / "snap/db").unlink(missing_ok=True)
         return "store lost"
     file = PageFile(paths[0])
     free = (file.roots and read_free_pages(file, file.roots[0])) or set()
@@ -196,7 +196,7 @@ def test_a_rescue_gives_what_the_member_had_or_names_the_difference(seed, tmp_pa
     if has_whole_log:
         stored = [kv.value for at, kv, _ in whole.records if kv.value and at <= history.stored_revision]
         value = random.choice(stored)
-        [path] = (tmp_path / "whole").glob("member/store/*/data.mdb")
+        path = (tmp_path / "whole") / "member/snap/db"
         path.write_bytes(path.read_bytes().replace(value, value[:-1] + b"!"))
         assert check(history, tmp_path / "whole", ["a changed byte"]).keys == whole.keys
     shutil.rmtree(tmp_path / "whole")

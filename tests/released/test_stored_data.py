@@ -12,6 +12,7 @@ import pytest
 from etcdkit.base.errors import PermissionDenied
 from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.pb.rpc_pb2 import NOSPACE
+from etcdkit.storage.backend.store_version import expects_checksums
 from tests.clients.machine import released_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
@@ -70,7 +71,7 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
         tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=flags, wait=False
     ) as member:
         assert read_state(member) == expected
-        assert json.loads((data_dir / "member/store/current").read_text())["schema"] == 2
+        assert expects_checksums(data_dir / "member/snap/db") and not (data_dir / "member/store").exists()
         with connect(member, "alice") as alice, pytest.raises(PermissionDenied):
             alice.kv.get(b"/leased")
         with connect(member) as root:
@@ -96,7 +97,7 @@ def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp
         expected = read_state(member)
     with start(previous, converted) as member:
         assert member.process.wait(PATIENCE_SECONDS) == 1
-    assert "has schema version 2" in (tmp_path / "default.log").read_text()
+    assert "is not a bbolt file" in (tmp_path / "default.log").read_text()
 
     run(ours_binary("etcdutl"), "export-data-dir", exported, f"--data-dir={converted}")
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import shlex
+from importlib.util import find_spec
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.admin.errors import AdminError
@@ -20,18 +22,25 @@ UNAPPLIED: Final = (
 
 
 def check_not_left_behind(path: str) -> None:
-    """Raise AdminError if `path` is the `member/snap/db` of a member whose data is in `member/store`.
-
-    Scripts for Go's etcd copy or read that file. Here it is missing, or was left behind by the import and has old data.
-    """
-    snap, name = os.path.split(os.path.abspath(path))
-    member, folder = os.path.split(snap)
-    if name != "db" or folder != "snap" or not os.path.isdir(os.path.join(member, "store")):
+    """Raise AdminError if `path` is the `member/snap/db` of a member whose store is still in the old layout."""
+    file = Path(os.path.abspath(path))
+    if file.parts[-3:] != ("member", "snap", "db") or find_spec("lmdb") is None:
         return
-    data_dir = shlex.quote(os.path.dirname(member))
-    state = "is out of date" if os.path.exists(path) else "does not exist"
+    # Imported here: they need the server's libraries.
+    from etcdkit.server.datadir.inspect import inspect
+    from etcdkit.server.datadir.layout import DataDir
+    from etcdkit.server.datadir.old_layout import find_store
+
+    directory = DataDir(file.parents[2])
+    if find_store(directory) is None:
+        return
+    facts = inspect(directory, open_stores=False)
+    if facts.database.is_intact and not facts.is_old_layout:
+        return
+    data_dir = shlex.quote(str(directory.path))
+    state = "is out of date" if file.exists() else "does not exist"
     raise AdminError(
-        f"{path} {state}: this member keeps its data in member/store. Use `etcdctl snapshot save FILE` while it runs, "
+        f"{path} {state}: this member is of a release before 0.5. Use `etcdctl snapshot save FILE` while it runs, "
         f"or `etcdutl snapshot save --data-dir {data_dir} FILE` when it is stopped",
     )
 

@@ -25,8 +25,11 @@ from etcdkit.embed.settings.initial_cluster import check_initial_cluster
 from etcdkit.server.bootstrap import from_snapshot
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.old_layout import has_checksums
 from etcdkit.server.repair.rescue import Rescued
 from etcdkit.state.members import Member
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.bolt.pages import BoltError
 
 # A member's start adds this prefix; the restore of 3.5 does not.
@@ -99,11 +102,11 @@ def restore(
         check_is_whole(source)
     check_not_left_behind(source)
     new_cluster = _plan(settings)
-    wal_dir = settings.wal_dir or os.path.normpath(os.path.join(data_dir, "member", "wal"))
+    wal_dir = settings.wal_dir or os.path.normpath(DataDir(Path(data_dir)).wal)
     _check_folders(data_dir, wal_dir)
     archive_log = _ArchiveLog(log)
     with snapshot_at(Path(source), point, Path(data_dir), archive_log) if point else nullcontext(source) as snapshot:
-        snap_dir = os.path.normpath(os.path.join(data_dir, "member", "snap"))
+        snap_dir = os.path.normpath(DataDir(Path(data_dir)).snap)
         places = {"path": str(snapshot), "wal-dir": wal_dir, "data-dir": data_dir, "snap-dir": snap_dir}
         log.step("restoring snapshot", places)
         report = _write(str(snapshot), Path(data_dir), Path(wal_dir), new_cluster, settings, log)
@@ -115,6 +118,8 @@ def restore(
 
 
 def _is_verified(snapshot: Path) -> bool:
+    if is_lmdb(snapshot):
+        return has_checksums(snapshot)
     return has_digest(snapshot) and matches_digest(snapshot)
 
 

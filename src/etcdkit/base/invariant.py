@@ -26,6 +26,14 @@ class LogRefused(StorageError):
     """The content of the WAL cannot be trusted, and a restart does not help: an operator must decide how to go on."""
 
 
+class InUse(StorageError):
+    """Another process has locked the files."""
+
+
+class TooNew(StorageError):
+    """A later release has written the file. It is not corrupt."""
+
+
 class MemberRemoved(Exception):
     """This member was removed from its cluster: it has stopped as it should, and cannot be started again."""
 

@@ -23,6 +23,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
@@ -40,7 +41,6 @@ from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
 from etcdkit.embed.open_server import open_server
-from etcdkit.embed.replaced_store import set_aside_replaced_store
 from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -49,8 +49,11 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
+from etcdkit.server.datadir.decide import refuse_missing_log
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.mismatch import has_stale_tickets
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.pauses import Pauses
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.server import Server
 
 if TYPE_CHECKING:
@@ -119,9 +122,7 @@ class Etcd:
             self._tracing = MemberTracing(config, log)
         if config.memory_mlock:
             lock_memory(log)
-        set_aside_replaced_store(DataDir(config.member_path.parent, config.wal_path), log)
-        identity = await self._find_identity(tls)
-        server = self._server = open_server(config, log, self._loop, identity, tls)
+        server = self._server = await self._open_server(tls)
         tickets = TicketFile(config.member_path)
         give_up_ticket(tickets, server.cluster_id if config.auto_join or tickets.load().cluster_id else 0)
         if server.settings.entries_per_snapshot != config.entries_per_snapshot:  # logged before `auto` was settled
@@ -159,6 +160,17 @@ class Etcd:
 
             server.tasks.start(warn_of_unlisted(server, config))
             await become_voter(server, config, tls)
+
+    async def _open_server(self, tls: MemberTls) -> Server:
+        data_dir = DataDir(self.config.data_path, self.config.wal_path)
+        plan = plan_start(data_dir)
+        if has_stale_tickets(plan.facts):
+            data_dir.tickets.unlink(missing_ok=True)
+            sync_directory(data_dir.member)
+        if self.config.auto_join and plan.source.is_intact and not plan.facts.log.is_intact:
+            raise refuse_missing_log(plan.facts)
+        identity = await self._find_identity(tls)
+        return open_server(self.config, self._log, self._loop, identity, tls, plan)
 
     async def _find_identity(self, tls: MemberTls) -> Identity:
         if self.config.auto_join and not self.config.has_wal:

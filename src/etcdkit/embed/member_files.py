@@ -1,133 +1,48 @@
-"""Opens the files of a member: the store, the WAL, and the member's identity in it."""
+"""Opens the store of a member, and compares its flags with its data."""
 
 from __future__ import annotations
 
 import logging
-import os
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing, contextmanager, suppress
-from pathlib import Path
-from typing import Final
+from collections.abc import Callable, Iterable
 
-from etcdkit.base.folders import removing_on_failure
-from etcdkit.base.ids import format_id
-from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
-from etcdkit.embed.auto_join.tickets import FILE_NAME
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
-from etcdkit.embed.replaced_store import RESTORE_TERM, read_position
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import pairs_text, parse_initial_cluster
-from etcdkit.server.bootstrap.recover import Folders, Identity, Recovered
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.bootstrap.recover import Recovered
+from etcdkit.server.datadir.act import prepare_store
+from etcdkit.server.datadir.decide import Plan
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.map_size import MAP_BYTES
-from etcdkit.storage.bolt.import_bolt import has_store, import_bolt, open_or_import, read_consistent_index
-from etcdkit.storage.rescue_command import rescue_hint
-from etcdkit.storage.wal.names import list_segments
-
-MIXED_ADVICE: Final = "they do not belong together. Check --data-dir, --wal-dir and their volumes first"
+from etcdkit.storage.backend.store_version import StoreFolder
 
 
-def open_backend(
-    config: Config, folders: Folders, recovered: Recovered, log: logging.Logger, wake: Callable[[], object]
-) -> Backend:
+def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable[[], None]) -> Backend:
     started = time.perf_counter()
-
-    def open_it() -> Backend:
-        return open_or_import(
-            folders.member,
-            batch_interval_seconds=config.batch_interval_seconds,
-            batch_limit=config.batch_limit,
-            map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
-            wake=wake,
-            log=log,
-        )
-
-    backend = open_it()
-    snapshot, received = recovered.snapshot, Path(recovered.snapshotter.db_file_path(recovered.snapshot.index))
-    if backend.consistent_index < snapshot.index and received.exists():
-        # The log has a snapshot from the leader, but the member stopped before the store was replaced.
-        backend.close()
-        import_bolt(received, folders.member, origin="snapshot")
-        backend = open_it()
-        log_info(log, "recovered the store from a received snapshot", path=str(received))
-        if backend.consistent_index < snapshot.index:
-            backend.end_entry(snapshot.index, snapshot.term)
-            backend.flush()  # only then the file can be removed
-    log_info(log, "opened backend db", path=str(folders.member / "store"), took=Duration(time.perf_counter() - started))
-    maybe_defragment(backend, config.bootstrap_defrag_threshold_megabytes, log)
-    return backend
-
-
-def check_log_not_missing(data_dir: DataDir, identity: Identity) -> None:
-    """Raise LogRefused if there is no log, and the data is beyond the end of a new one. This creates nothing."""
-    if list_segments(str(data_dir.wal)):
-        return
-    if has_store(data_dir.member):
-        with closing(Backend.open(data_dir.member)) as backend:
-            index = backend.consistent_index
-    else:
-        index = next((read_consistent_index(db) for db in (data_dir.db, data_dir.imported_db) if db.exists()), 0)
-    if index > (0 if identity.existing_cluster else len(identity.new_cluster().members)):
-        raise LogRefused(
-            f"the store has applied index {index}, but {data_dir.wal} has no log. Check --wal-dir first. To start "
-            "without data, move the data directory away. Go on only if the log is lost"
-        )
-
-
-@contextmanager
-def making_store(data_dir: DataDir) -> Iterator[None]:
-    """Let the block make the first store. If it fails, leave the directory as upstream or a restore left it."""
-    db = data_dir.db.stat() if data_dir.db.exists() else None
-    with removing_on_failure(data_dir.store) as found:
-        if "current" in found:
-            raise StorageError(f"{data_dir.store} has appeared during the start, as after a late mount; start again")
-        try:
-            yield
-        except BaseException:
-            with suppress(OSError):
-                if db is not None and os.path.samestat(db, data_dir.imported_db.stat()):
-                    data_dir.imported_db.rename(data_dir.db)
-            raise
-
-
-def has_unlogged_data(data_dir: DataDir, recovered: Recovered) -> bool:
-    """Return whether the log looks complete, but lacks restored keys: only the `db` of a restore was put in place.
-
-    Upstream would replay such a log into an empty database, and serve that. A snapshot makes it refuse.
-    """
-    if not recovered.snapshot.is_empty():
-        return False
+    prepare_store(plan, log)
+    backend = Backend.open(
+        StoreFolder(plan.facts.data_dir.db, is_checked=True),
+        batch_interval_seconds=config.batch_interval_seconds,
+        batch_limit=config.batch_limit,
+        map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
+        wake=wake,
+    )
     try:
-        return read_position(data_dir.imported_db)[1] == RESTORE_TERM
-    except StorageError:  # there is none, or it is damaged; the member does not need it
-        return False
-
-
-def check_same_cluster(recovered: Recovered, cluster_id: int) -> None:
-    """Raise LogRefused if the data directory knows its cluster (else `cluster_id` is 0), and the log is of another."""
-    if cluster_id not in (0, recovered.cluster_id):
-        raise LogRefused(
-            f"the data directory is of cluster {format_id(cluster_id)} (member/{FILE_NAME}), "
-            f"but the log is of cluster {format_id(recovered.cluster_id)}: {MIXED_ADVICE}"
+        if plan.source is plan.facts.received and backend.consistent_index < plan.snapshot.index:
+            backend.end_entry(plan.snapshot.index, plan.snapshot.term)
+            backend.flush()  # only then the received file can be removed
+        log_info(
+            log, "opened backend db", path=str(plan.facts.data_dir.db), took=Duration(time.perf_counter() - started)
         )
-
-
-def check_same_history(recovered: Recovered, backend: Backend) -> None:
-    """Raise LogRefused if the store's last entry is not the log's entry of that index. Old stores have no term."""
-    index, term = backend.consistent_index, backend.term
-    if term and any(entry.index == index and entry.term != term for entry in recovered.entries):
-        raise LogRefused(f"the store has applied entry {index} of term {term}, which the log lacks: {MIXED_ADVICE}")
-
-
-def with_way_out(error: LogRefused, folders: Folders) -> LogRefused:
-    """Return the error with the command that brings back what is left."""
-    return LogRefused(f"{error}. {rescue_hint(folders.member / 'store')}")
+        maybe_defragment(backend, config.bootstrap_defrag_threshold_megabytes, log)
+    except BaseException:
+        backend.close()
+        raise
+    return backend
 
 
 def warn_of_other_members(config: Config, members: Iterable[Member], log: logging.Logger) -> None:

@@ -23,6 +23,8 @@ from etcdkit.base.urls import is_address, parse_url
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.server.datadir.inspect import find_store_file
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.leases.forwarding import REQUESTS_AT_ONCE_MAX
 from etcdkit.transport.http1.client import IdleConnections
 from etcdkit.transport.http1.fetch import fetch
@@ -238,7 +240,7 @@ def _check_own_certificate(credentials: Credentials, config: Config, log: loggin
         )
         text = f"{effect} {path}{', which Go accepts and OpenSSL does not' * fault.is_valid_in_go}: {fault.text}"
         # A member that has run with it, perhaps alone, must start again.
-        if is_fatal and fault.is_valid_in_go and not (config.member_path / "store").exists():
+        if is_fatal and fault.is_valid_in_go and not find_store_file(DataDir(config.data_path)):
             raise StartError(text)
         log_warn(log, text)
 

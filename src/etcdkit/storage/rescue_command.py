@@ -5,18 +5,34 @@ from __future__ import annotations
 import os
 import shlex
 from pathlib import Path
+from typing import Final
+
+_REPLACE: Final = "If the cluster has a quorum, replace this member. Otherwise"
 
 
-def rescue_command(data_dir: Path | str) -> str:
-    """Return the command that makes a new data directory from all that is left in a damaged one."""
+def rescue_command(data_dir: Path | str, wal_dir: Path | None = None, *, database: Path | None = None) -> str:
+    """Return the command that makes a new data directory from all that is left in one, or only from its `database`."""
     path = os.path.abspath(data_dir)
-    return shlex.join(["etcdutl", "snapshot", "restore", path, "--data-dir", f"{path}.restored"])
+    source = [os.path.abspath(database), "--skip-hash-check"] if database else [path]
+    if wal_dir:
+        source += ["--from-wal-dir", os.path.abspath(wal_dir)]
+    return shlex.join(["etcdutl", "snapshot", "restore", *source, "--data-dir", f"{path}.restored"])
 
 
-def rescue_hint(store: Path) -> str:
-    """Return a sentence with the command, for an error of the store of a member: `<data directory>/member/store`."""
-    command = rescue_command(store.parent.parent)
-    return (
-        "If other members of the cluster work, remove this one and add it anew. Else this (plus --from-wal-dir, if "
-        f"the member has a --wal-dir) makes a new cluster of one member from all that is left: {command}"
-    )
+def rescue_advice(data_dir: Path, wal_dir: Path | None) -> str:
+    return f"{_REPLACE} run: {rescue_command(data_dir, wal_dir)}"
+
+
+def rescue_hint(file: Path) -> str:
+    """Return the advice for a corrupt file: one below a data directory whose log is not known here, or a copy."""
+    file = file.absolute()
+    for parent in file.parents:
+        if parent.name == "member":
+            return f"{_REPLACE} (adding any --wal-dir as --from-wal-dir) run: {rescue_command(parent.parent)}"
+    snap = f"{file}.etcd/member/snap"
+    steps = [
+        shlex.join(["mkdir", "-p", snap]),
+        shlex.join(["cp", str(file), f"{snap}/db"]),
+        rescue_command(f"{file}.etcd"),
+    ]
+    return f"To rescue what is left in it, run: {' && '.join(steps)}"

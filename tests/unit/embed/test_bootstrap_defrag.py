@@ -9,12 +9,12 @@ import pytest
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.bootstrap_defrag import MEGABYTE, maybe_defragment
 from etcdkit.embed.member_files import open_backend
-from etcdkit.server.bootstrap.recover import Folders, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema.buckets import AUTH
 from tests.small_disk import MIB, small_disk
 from tests.unit.embed.running_server import make_config
-from tests.unit.server.member_on_disk import IDENTITY
 
 
 def holey_backend(directory: Path) -> Backend:
@@ -52,18 +52,15 @@ def test_only_what_pays_is_done(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("threshold", "is_done"), [(0, False), (3, True), (100, False)])
 def test_the_flag_decides(tmp_path: Path, threshold: int, is_done: bool) -> None:
-    folders = Folders(member=tmp_path, wal=tmp_path / "wal")
-    recovered = recover(folders, IDENTITY)
-    holey = holey_backend(tmp_path)
+    holey = holey_backend(tmp_path / "member")
     size = holey.size_bytes()
     holey.close()
     config = make_config(tmp_path, bootstrap_defrag_threshold_megabytes=threshold)
 
-    backend = open_backend(config, folders, recovered, silent_logger(), lambda: None)
+    backend = open_backend(config, plan_start(DataDir(tmp_path)), silent_logger(), lambda: None)
 
     assert (backend.size_bytes() < size - 3 * MEGABYTE) == is_done
     backend.close()
-    recovered.wal.close()
 
 
 def test_without_room_for_the_copy_the_member_starts_as_it_is(tmp_path):

@@ -13,8 +13,10 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.embed.member_files import open_backend, warn_of_other_members
 from etcdkit.embed.settings.config import Config
-from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
-from etcdkit.server.bootstrap.recover import Folders, Recovered, check_backend, recover
+from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
+from etcdkit.server.bootstrap.recover import Recovered, check_backend, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
@@ -39,10 +41,10 @@ def bolt_file(path: Path, *, index: int) -> Path:
     return path
 
 
-def prepare(directory: Path, *, noted: int = AT) -> Folders:
+def prepare(directory: Path, *, noted: int = AT) -> DataDir:
     """A member whose store is at entry 1, and whose log notes a snapshot at `noted` as committed."""
-    folders = Folders(member=directory / "data" / "member", wal=directory / "data" / "member" / "wal")
-    made = recover(folders, IDENTITY)
+    folders = DataDir(directory / "data", directory / "data" / "member" / "wal")
+    made = recover(plan_start(folders), IDENTITY)
     store = Backend.open(folders.member)
     store.put(AUTH, KEY, b"old")
     store.end_entry(1, 1)
@@ -57,10 +59,11 @@ def prepare(directory: Path, *, noted: int = AT) -> Folders:
 
 
 @contextmanager
-def started(directory: Path, folders: Folders) -> Iterator[tuple[Recovered, Backend]]:
-    recovered = recover(folders, IDENTITY)
+def started(directory: Path, folders: DataDir) -> Iterator[tuple[Recovered, Backend]]:
+    plan = plan_start(folders)
+    recovered = recover(plan, IDENTITY)
     try:
-        backend = open_backend(make_config(directory), folders, recovered, silent_logger(), lambda: None)
+        backend = open_backend(make_config(directory), plan, silent_logger(), lambda: None)
         try:
             yield recovered, backend
         finally:
@@ -69,13 +72,19 @@ def started(directory: Path, folders: Folders) -> Iterator[tuple[Recovered, Back
         recovered.wal.close()
 
 
-def received(folders: Folders, directory: Path, *, index: int = AT, named: int = AT) -> Path:
+def received(folders: DataDir, directory: Path, *, index: int = AT, named: int = AT) -> Path:
     return Path(shutil.copy(bolt_file(directory / "sent.db", index=index), folders.snap / f"{named:016x}.snap.db"))
 
 
-def test_a_received_snapshot_is_taken_over_where_the_store_is_behind_the_log(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_native", [False, True])
+@pytest.mark.parametrize("has_store", [False, True])
+def test_a_received_snapshot_is_taken_over_where_the_store_is_behind_the_log(tmp_path, is_native, has_store):
     folders = prepare(tmp_path)
-    received(folders, tmp_path)
+    path = received(folders, tmp_path)
+    if is_native:
+        shutil.copy(tmp_path / "sent.store/snap/db", path)
+    if not has_store:
+        folders.db.unlink()
     for _ in range(2):  # and again, when there is nothing left to do
         with started(tmp_path, folders) as (recovered, backend):
             assert (backend.get(AUTH, KEY), backend.consistent_index, backend.term) == (b"of the leader", AT, 3)
@@ -86,7 +95,8 @@ def test_a_store_that_is_not_behind_is_left_alone(tmp_path: Path) -> None:
     """The file stays for a while after the installation; by then the store has gone on."""
     folders = prepare(tmp_path)
     received(folders, tmp_path)
-    with started(tmp_path, folders) as (_, backend):
+    with started(tmp_path, folders) as (recovered, backend):
+        recovered.wal.persist(recovered.wal.encode([Entry(3, AT + 1)], None))
         backend.put(AUTH, KEY, b"later")
         backend.end_entry(AT + 1, 3)
     with started(tmp_path, folders) as (_, backend):
@@ -104,10 +114,8 @@ def test_a_file_that_the_log_does_not_note_is_none_of_it(tmp_path: Path) -> None
 def test_a_file_of_another_snapshot_does_not_help(tmp_path: Path) -> None:
     folders = prepare(tmp_path)
     received(folders, tmp_path, index=AT - 1, named=AT - 1)
-    with started(tmp_path, folders) as (recovered, backend):
-        assert backend.get(AUTH, KEY) == b"old"
-        with pytest.raises(StorageError, match="the entries between are gone"):
-            check_backend(recovered, backend)
+    with pytest.raises(StorageError, match="the entries between are gone"):
+        plan_start(folders)
 
 
 def test_a_damaged_file_is_refused_and_the_store_stays(tmp_path: Path) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -94,7 +93,7 @@ def test_a_lost_store_is_made_again_from_the_whole_log(tmp_path: Path) -> None:
             for number in range(5):
                 await server.service.call(kinds.PUT, PutRequest(key=b"%d" % number))
             expected = server.store.hash_kv().hash
-        shutil.rmtree(config_of(server).member_path / "store")
+        (config_of(server).member_path / "snap/db").unlink()
         async with running_server(tmp_path) as (server, _):
             assert (server.store.keys_total, server.store.hash_kv().hash) == (5, expected)
 
@@ -114,7 +113,7 @@ def test_a_lost_store_behind_a_snapshot_is_refused(tmp_path: Path) -> None:
                     and server.environment.disk.is_idle
                 )
             )
-        shutil.rmtree(config_of(server).member_path / "store")
+        (config_of(server).member_path / "snap/db").unlink()
         with pytest.raises(StorageError, match="the log begins after the snapshot"):
             async with running_server(tmp_path):
                 pass

@@ -27,8 +27,10 @@ from etcdkit.embed.settings.config import Config
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.raft.storage import MemoryStorage
-from etcdkit.server.bootstrap.recover import Folders, Identity
+from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.environment import Environment
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
@@ -76,7 +78,7 @@ class RecordingNetwork(PeerNetwork):
 class MemberOnDisk(Server):
     """The shipped server, with what a test needs to look at its files and to drive it."""
 
-    folders: Folders
+    folders: DataDir
     wal: WatchedWal
     snapshotter: WatchedSnapshotter
     network: RecordingNetwork
@@ -166,12 +168,12 @@ def make_member(
 ) -> MemberOnDisk:
     """Do as `embed.open_server`, but let the test see and hold up the files and the network."""
     loop = asyncio.get_running_loop()
-    folders = Folders(member=config.member_path, wal=config.wal_path)
+    folders = DataDir(config.data_path, config.wal_path)
 
     def wake() -> None:
         loop.call_soon_threadsafe(member.raft_loop.schedule)
 
-    config, recovered, backend = open_files(config, silent_logger(), folders, identity, wake)
+    config, recovered, backend = open_files(config, silent_logger(), plan_start(folders), identity, wake)
     wal = WatchedWal(recovered.wal)
     snapshotter = WatchedSnapshotter(str(folders.snap))
     recovered.wal = wal  # type: ignore[assignment]

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
-import json
 import re
 from contextlib import closing
+from itertools import chain
 from pathlib import Path
 
+from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import Snapshot
+from etcdkit.server.datadir.offline import open_file
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.checksums.blocks import SCHEMA_KEY, checksum_of
+from etcdkit.storage.backend.checksums.migration import add_checksums
+from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, mark_without_checksums
+from etcdkit.storage.bolt.import_bolt import build_version
+from etcdkit.storage.schema import meta
 from etcdkit.storage.snap.snapshotter import decode_snapshot_file
 
 
 def open_without_checksums(member):
     """Make an empty store as releases up to 0.3.0 did, and open it."""
-    with closing(StoreFolder(member / "store")) as store:
-        path = store.begin_version()
-        StoreVersion(path, has_checksums=False).close()
-        store.finish_version(path, origin="new", has_checksums=False)
+    with closing(StoreFolder(member / "snap/db")) as store:
+        mark_without_checksums(store.path)
+        StoreVersion(store.path, has_checksums=False).close()
     return Backend.open(member)
 
 
@@ -37,6 +43,33 @@ def newest_snapshot(directory: Path | str) -> Snapshot:
     return decode_snapshot_file(max(Path(directory).glob("*.snap")).read_bytes())
 
 
-def store_origin(directory: Path) -> str:
-    """Return how the current version of a store was made: new, bbolt, snapshot or defragmentation."""
-    return str(json.loads((directory / "current").read_bytes())["origin"])
+def import_bolt(path, member):
+    with closing(StoreFolder(member / "snap/db")) as store, closing(StoreVersion(build_version(store, path))) as new:
+        store.finish_version(new)
+
+
+def open_or_import(member):
+    """Open `snap/db` in either format, without the checks of a start."""
+    if not is_lmdb(member / "snap/db"):
+        import_bolt(member / "snap/db", member)
+    return Backend.open(member)
+
+
+def open_migrated(member):
+    """Add checksums as a start does, and open the store."""
+    with closing(StoreFolder(member / "snap/db")) as store, closing(store.open_current(0)) as version:
+        if not version.has_checksums:
+            add_checksums(store, version, silent_logger())
+    return Backend.open(member)
+
+
+def read_consistent_index(path):
+    with open_file(Path(path)) as reader:
+        return meta.decode_u64(dict(chain.from_iterable(reader.iterate(b"meta"))).get(meta.CONSISTENT_INDEX))
+
+
+def write_schema(db, number):
+    """Mark a store as a later release would."""
+    value = number.to_bytes(4, "little")
+    with closing(StoreVersion(db)) as version, version.env.begin(write=True) as txn:
+        txn.put(SCHEMA_KEY, value + checksum_of(SCHEMA_KEY, value), db=version.checksums_db)

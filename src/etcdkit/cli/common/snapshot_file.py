@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+from importlib.util import find_spec
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 import google_crc32c
 from google.protobuf.message import DecodeError
@@ -17,16 +20,31 @@ from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import is_tombstone
 
+if TYPE_CHECKING:
+    from etcdkit.storage.backend.offline import StoreReader
+
 
 def snapshot_status(path: str, behavior: Behavior = V3_5) -> SnapshotStatus:
     """Return the status of a snapshot file; reads all of it. Raise AdminError, with etcdctl's text."""
     if os.path.isdir(path):
         raise AdminError(f"open {path}: is a directory")
     try:
-        with BoltReader(path) as reader:
+        with _open(Path(path)) as reader:
             return _read(reader, behavior)
     except BoltError:
         raise AdminError("file size too small" if _is_begun(path) else "invalid database") from None
+
+
+def _open(path: Path) -> BoltReader | StoreReader:
+    """An installation without the server's libraries reads only bbolt files."""
+    try:
+        return BoltReader(path)
+    except BoltError:
+        if find_spec("lmdb") is None:
+            raise
+    from etcdkit.server.datadir.offline import open_file
+
+    return open_file(path)
 
 
 def _is_begun(path: str) -> bool:
@@ -37,7 +55,7 @@ def _is_begun(path: str) -> bool:
         return page is not None and page.page_bytes <= size < 2 * page.page_bytes
 
 
-def _read(reader: BoltReader, behavior: Behavior) -> SnapshotStatus:
+def _read(reader: BoltReader | StoreReader, behavior: Behavior) -> SnapshotStatus:
     crc = 0
     records = 0
     live_keys: set[bytes] = set()

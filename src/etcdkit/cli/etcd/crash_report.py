@@ -15,8 +15,9 @@ import os
 from pathlib import Path
 from typing import Final
 
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.storage.backend.damage import CRASH_SIGNALS
-from etcdkit.storage.rescue_command import rescue_hint
+from etcdkit.storage.rescue_command import rescue_advice
 
 STDERR: Final = 2
 EXIT_CRASHED: Final = 2
@@ -35,12 +36,14 @@ def _on_crash(number: int) -> None:
 _HANDLER: Final = ctypes.CFUNCTYPE(None, ctypes.c_int)(_on_crash)
 
 
-def report_crashes(store: Path) -> None:
-    """Install the handler for the member whose store is in this folder."""
+def report_crashes(path: Path, wal_dir: Path) -> None:
+    """Install the handler for the member of this data directory."""
+    data_dir = DataDir(path.absolute(), wal_dir.absolute())
+    advice = rescue_advice(data_dir.path, data_dir.separate_wal)
     libc = ctypes.CDLL(None)
     for number in CRASH_SIGNALS:
         _texts[number] = os.fsencode(
-            f"etcd: crashed with {number.name}. The usual cause is that {store.absolute()}/*/data.mdb is damaged. "
-            f"Start the member again: that verifies the file. If it fails, recover it. {rescue_hint(store)}\n"
+            f"etcd: crashed with {number.name}. The usual cause is that {data_dir.db} is corrupt. "
+            f"Start the member again: that verifies the file. If it fails, recover it. {advice}\n"
         )
         libc.signal(int(number), _HANDLER)

@@ -120,7 +120,7 @@ async def _serve(config: Config, log: logging.Logger, *, on_ready: Callable[[], 
         from etcdkit.cli.etcd.watchdog import watch_loop
         from etcdkit.embed.etcd import serve
 
-        report_crashes(config.member_path / "store")
+        report_crashes(config.data_path, config.wal_path)
         try:
             await serve(config, log, on_ready=on_ready, until=until, watch=watch_loop)
             return

@@ -2,7 +2,7 @@
 
     member/snap/*.snap   the newest snapshot that the WAL contains       -> with the newest keys of API 2, no members
     member/wal           all entries after it                            -> only those of API 3, under new ids
-    member/snap/db       the keys of API 3 (ours: member/store)          -> only if requested, without members
+    member/snap/db       the keys of API 3                               -> only if requested, without members
 
 Rules
   * Entries that are left out become empty ones: all indexes stay valid, also the index that the database has applied.
@@ -32,10 +32,13 @@ from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.facts import Database
+from etcdkit.server.datadir.inspect import find_store_file, inspect, open_reader
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import get_database
+from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.repair.database_state import find_states
 from etcdkit.server.repair.log_replay import V2State, find_learner_doubt, replay_v2
-from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
 from etcdkit.storage.bolt.reader import Item
@@ -48,21 +51,6 @@ from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
 MEMBER_ATTRIBUTES: Final = re.compile(rb"/0/members/[0-9A-Fa-f]{1,16}/attributes")
 PAGE_BYTES: Final = 4096
 MEMBERSHIP_BUCKETS: Final = (buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
-
-
-class Places:
-    """The file paths in a data directory."""
-
-    def __init__(self, data_dir: str, wal_dir: str) -> None:
-        self.data_dir = DataDir(Path(data_dir), Path(wal_dir) if wal_dir else None)
-        self.snap = os.path.normpath(os.path.join(data_dir, "member", "snap"))
-        self.wal = wal_dir or os.path.normpath(os.path.join(data_dir, "member", "wal"))
-        self.store = os.path.normpath(os.path.join(data_dir, "member", "store"))  # not in directories of Go members
-        self.db = os.path.join(self.snap, "db")
-
-    @property
-    def has_store(self) -> bool:
-        return os.path.exists(self.store)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,34 +73,39 @@ def make_empty_folder(path: str) -> None:
         raise StorageError(f"expected {quote_text(path)} to be empty, got [{names}]")
 
 
-def copy_member(source: Places, target: Places, *, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> None:
+def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: Callable[[IgnoredEntry], None]) -> None:
     """Write the copy; `on_ignored` gets each entry that is left out. Raise StorageError or OSError.
 
     `target.snap` must be empty. If the database is copied, too, no member may have it open; otherwise one may run.
     """
-    original = find_snapshot(source.data_dir, [(each.term, each.index) for each in valid_snapshot_entries(source.wal)])
-    contents = read_contents(source.wal, WalSnapshot(original.index, original.term))
+    database = get_database(inspect(source)) if with_v3 else None
+    original = find_snapshot(source, [(each.term, each.index) for each in valid_snapshot_entries(str(source.wal))])
+    contents = read_contents(str(source.wal), WalSnapshot(original.index, original.term))
     entries = [_translate(entry, with_v3, on_ignored) for entry in contents.entries]
     last = entries[-1] if entries else Entry(original.term, original.index)
     snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
     with (
-        keeping_owner(target.data_dir.path, target.data_dir.member, Path(target.wal)),
-        removing_on_failure(Path(target.snap)),
+        keeping_owner(target.path, target.member, target.wal),
+        removing_on_failure(target.snap),
     ):
         if not snapshot.is_empty():
-            Snapshotter(target.snap).save(snapshot)
-        if with_v3:
-            _copy_database(source, Path(target.db), snapshot)
+            Snapshotter(str(target.snap)).save(snapshot)
+        if database is not None:
+            _copy_database(database, target.db, snapshot)
         else:
-            _write_empty_database(Path(target.db), last)
-        files.sync_directory(target.snap)
-        _write_log(target.wal, start, [entry for entry in entries if entry.index > start.index], hard_state)
+            _write_empty_database(target.db, last)
+        files.sync_directory(str(target.snap))
+        _write_log(str(target.wal), start, [entry for entry in entries if entry.index > start.index], hard_state)
 
 
 def _make_snapshot(
-    original: Snapshot, entries: list[Entry], source: Places, target: Places, on_ignored: Callable[[IgnoredEntry], None]
+    original: Snapshot,
+    entries: list[Entry],
+    source: DataDir,
+    target: DataDir,
+    on_ignored: Callable[[IgnoredEntry], None],
 ) -> Snapshot:
     """Return a snapshot with the keys of API 2 after all entries."""
 
@@ -124,7 +117,7 @@ def _make_snapshot(
         return original
     v2 = replay(set())
     if v2.refused_learners:  # That depends on a flag of the member, so only its database knows.
-        state = next(find_states(source.data_dir), None)  # takes no lock on our store
+        state = next(find_states(source, find_store_file(source)), None)  # takes no lock on our store
         v2 = replay(state.member_ids) if state else v2
         if doubt := find_learner_doubt(v2, state.members_index if state else 0):
             on_ignored(IgnoredEntry(entries[v2.refused_learners[-1] - original.index - 1], f"uncertain: {doubt}"))
@@ -166,9 +159,9 @@ def _find_fault(entry: Entry, with_v3: bool) -> IgnoredEntry | None:
     return None if with_v3 else IgnoredEntry(entry, "ignoring v3 raft entry")
 
 
-def _copy_database(source: Places, target: Path, snapshot: Snapshot) -> None:
+def _copy_database(source: Database, target: Path, snapshot: Snapshot) -> None:
     replaced: dict[bytes, list[Item]] = {buckets.NAMES[bucket]: [] for bucket in MEMBERSHIP_BUCKETS}
-    with source.data_dir.open_database() as reader:
+    with open_reader(source) as reader:
         if snapshot.index == 1:  # A database must not be older than the snapshot, even if it has applied nothing.
             name = buckets.NAMES[buckets.META]
             known = (

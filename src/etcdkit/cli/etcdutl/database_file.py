@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from pathlib import Path
 
 from etcdkit.admin.advice import check_not_left_behind
 from etcdkit.admin.errors import file_errors, reason_of
@@ -15,9 +16,12 @@ def wait_closed(path: str, seconds_max: float | None) -> None:
     """Wait until no member uses this database file or data directory; with None, do not wait."""
     if seconds_max is None:
         return
-    places = (os.path.join(path, "member", "store", "lock"), os.path.join(path, "member", "snap", "db"), path)
+    # Imported here: `snapshot status` works without the server's libraries.
+    from etcdkit.server.datadir.layout import DataDir
+
+    places = DataDir(Path(path)).lock_files() if os.path.isdir(path) else [Path(path)]
     for lock in filter(os.path.isfile, places):
-        wait_for_lock(lock, seconds_max)
+        wait_for_lock(str(lock), seconds_max)
 
 
 def wait_for_lock(lock: str, seconds_max: float, on_wait: Callable[[], None] = lambda: None) -> None:

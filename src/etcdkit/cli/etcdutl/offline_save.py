@@ -11,7 +11,7 @@ from etcdkit.admin.advice import HOW_TO_SAVE, report_of
 from etcdkit.admin.archive.folder import append_digest
 from etcdkit.base.files import sync_name
 from etcdkit.cli.common.output import print_error
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store.user_content import has_keys
 from etcdkit.storage.bolt.rewrite import rewrite_bolt

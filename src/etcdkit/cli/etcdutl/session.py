@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from etcdkit.cli.common.session import CommandSession
 
 if TYPE_CHECKING:
-    from etcdkit.server.repair.data_dir import DataDir
+    from etcdkit.server.datadir.layout import DataDir
 
 
 class OfflineSession(CommandSession):
@@ -23,9 +23,6 @@ class OfflineSession(CommandSession):
 
     def data_dir(self) -> DataDir:
         """Return the member that --data-dir and --wal-dir name."""
-        from pathlib import Path
+        from etcdkit.server.datadir.layout import DataDir
 
-        from etcdkit.server.repair.data_dir import DataDir
-
-        wal_dir = self.flags.string("wal-dir")
-        return DataDir(Path(self.flags.string("data-dir")), Path(wal_dir) if wal_dir else None)
+        return DataDir.from_flags(self.flags.string("data-dir"), self.flags.string("wal-dir"))

@@ -20,9 +20,7 @@ from etcdkit.embed.settings.initial_cluster import check_members, parse_initial_
 from etcdkit.embed.tls import MemberTls
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.bootstrap.url_match import wait_difference
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.server.server import Server
-from etcdkit.storage.bolt.import_bolt import has_store
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.mux import Mux
 
@@ -32,12 +30,6 @@ LIST_CHECK_SECONDS: Final = 1.0
 
 async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> Identity:
     """Return the identity of a member without a log, once that is safe. Raise StartError or OSError."""
-    data_dir = DataDir(config.member_path.parent)
-    if has_store(config.member_path) or data_dir.db.exists() or data_dir.imported_db.exists():
-        raise StartError(
-            f"--auto-join: {config.member_path} has a store, but {config.wal_path} has no log. Check --wal-dir; "
-            "if the log is lost, move the data directory away and start again"
-        )
     members = parse_initial_cluster(config.initial_cluster)
     # The cluster knows a member by its URLs in the list, which may have names for the advertised addresses.
     own_urls = members.get(config.name, config.initial_advertise_peer_urls)

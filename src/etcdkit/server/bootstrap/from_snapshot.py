@@ -35,13 +35,15 @@ from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
 from etcdkit.server.bootstrap.new_cluster import NewCluster
 from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import open_file
 from etcdkit.server.repair.rescue import Rescued, rescue
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import MEMBERS_PREFIX
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
-from etcdkit.storage.bolt.reader import BoltReader, Item
+from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.revisions import encode_revision
@@ -78,12 +80,12 @@ def restore(
     compacted; `on_bump` gets the old and the new one. `on_database` is called once the database is written, `on_member`
     for each member, `on_rescued` with what was left of a data directory. Its log may be in `source_wal_dir`.
     """
-    if not snapshot.is_dir():
+    if not snapshot.is_dir() and not is_lmdb(snapshot):  # a store has checksums instead
         check_digest(snapshot, check_hash=check_hash)
     for path in (data_dir / "member", wal_dir):
         if path.exists():
             raise StorageError(f"{path} exists already")
-    snap_dir = data_dir / "member" / "snap"
+    snap_dir = DataDir(data_dir).snap
     with keeping_owner(data_dir, snap_dir.parent, wal_dir), removing_on_failure(snap_dir), removing_on_failure(wal_dir):
         with ExitStack() as stack:
             source: Source
@@ -95,7 +97,8 @@ def restore(
                 on_rescued(rescued)
                 source, v2store, version = rescued.database, rescued.v2store, rescued.version
             else:
-                source = stack.enter_context(BoltReader(snapshot))
+                source = reader = open_file(snapshot)
+                stack.callback(reader.close)
             _write_database(source, snap_dir / "db", new_cluster, version, bump_revision, on_bump)
         on_database()
         point = _write_snap(snap_dir, new_cluster, v2store, on_member)

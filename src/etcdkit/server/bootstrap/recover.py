@@ -5,7 +5,6 @@
     restart       newest .snap that the WAL mentions -> v2 store, membership; then the WAL's entries after the snapshot
                   from 3.6 on, the store can replace a missing .snap (see `snapshot_from_store`),
                   or one whose members are out of date (see `voters`)
-    import        a bbolt `db` of a Go member, and no store of ours: imported first, then like a restart
     forced        a restart, after which the member is the only one of its cluster (see `force_new_cluster`)
 
 A new member writes the files that a restart would find, and then starts like a restart. If the first start of a new
@@ -22,7 +21,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import LogRefused, StorageError
@@ -32,15 +30,15 @@ from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
-from etcdkit.server.bootstrap.snapshot_from_store import find_snapshot_in_store
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.act import check_unchanged
+from etcdkit.server.datadir.decide import Plan, refuse_missing_log
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalContents, WalSnapshot, valid_snapshot_entries
-from etcdkit.storage.wal.names import list_segments
+from etcdkit.storage.wal import Wal, WalContents
 
 AUTH_REVISION_KEY: Final = b"authRevision"
 
@@ -66,23 +64,6 @@ class Identity:
         members = self.initial_cluster or {self.name: self.initial_advertise_peer_urls}
         planned = plan_new_cluster(members, self.name, self.initial_cluster_token)
         return replace(planned, cluster_id=self.cluster_id or planned.cluster_id)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Folders:
-    """A member's directories: `<data-dir>/member/{wal,snap,store}`; the WAL may be elsewhere."""
-
-    member: Path
-    wal: Path
-
-    @property
-    def snap(self) -> Path:
-        return self.member / "snap"
-
-    def make(self) -> None:
-        """Create missing directories with mode 0700."""
-        for folder in (self.member.parent, self.member, self.snap):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -136,18 +117,22 @@ class Recovered:
         return voters == {self.member_id}
 
 
-def recover(folders: Folders, identity: Identity, *, unsafe_no_fsync: bool = False) -> Recovered:
-    """Recover the member from `folders`; if they are empty, create the member that `identity` describes.
+def recover(plan: Plan, identity: Identity, *, unsafe_no_fsync: bool = False) -> Recovered:
+    """Lock the log and recover the member; without a log, create the member that `identity` describes.
 
-    Raises StorageError if files are damaged.
+    Raise StorageError.
     """
-    folders.make()
-    snapshotter = Snapshotter(str(folders.snap))
-    if not list_segments(str(folders.wal)):
+    data_dir, has_log = plan.facts.data_dir, plan.facts.log.is_intact
+    if not has_log and plan.applied_index > (0 if identity.existing_cluster else len(identity.new_cluster().members)):
+        raise refuse_missing_log(plan.facts)  # the database would skip new entries as already applied
+    check_unchanged(plan.facts, with_log=True)
+    data_dir.make()
+    snapshotter = Snapshotter(str(data_dir.snap))
+    if not has_log:
         if identity.existing_cluster is not None:
-            return _join(folders, snapshotter, identity.existing_cluster, unsafe_no_fsync)
-        return _found(folders, snapshotter, identity.new_cluster(), unsafe_no_fsync)
-    return _restart(folders, snapshotter, identity, unsafe_no_fsync)
+            return _join(data_dir, snapshotter, identity.existing_cluster, unsafe_no_fsync)
+        return _found(data_dir, snapshotter, identity.new_cluster(), unsafe_no_fsync)
+    return _restart(plan, snapshotter, identity, unsafe_no_fsync)
 
 
 def prepare_backend(backend: ServerBackend) -> None:
@@ -158,23 +143,11 @@ def prepare_backend(backend: ServerBackend) -> None:
 
 
 def check_backend(recovered: Recovered, backend: ServerBackend) -> None:
-    """Raise LogRefused if log and backend cannot belong to the same member.
-
-    If the backend is older than the snapshot before the log's first entry, the entries between them are lost. If it is
-    newer than the end of the log, it belongs to another log, and would skip new entries as already applied.
-    """
-    last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
-    if backend.consistent_index > last_index:
-        raise LogRefused(
-            f"the store has applied index {backend.consistent_index}, but the log ends at index {last_index}: they do "
-            "not belong together, or the log was lost. If you have put back an older log on purpose, move member/store "
-            "away: the next start rebuilds it if the log reaches back far enough"
-        )
-    if backend.consistent_index < recovered.snapshot.index:
-        raise LogRefused(
-            f"the store has applied index {backend.consistent_index}, but the log begins after the snapshot at "
-            f"index {recovered.snapshot.index}: the entries between are gone"
-        )
+    """Raise LogRefused unless the log continues the store, as the plan has promised."""
+    first, index = recovered.snapshot.index, backend.consistent_index
+    last = first + len(recovered.entries)
+    if not first <= index <= last:
+        raise LogRefused(f"the store has applied index {index}, but the log continues only indexes {first} to {last}")
 
 
 def commit_applied(hard_state: HardState, consistent_index: int) -> HardState:
@@ -185,8 +158,8 @@ def commit_applied(hard_state: HardState, consistent_index: int) -> HardState:
     return HardState(hard_state.term, hard_state.vote, max(hard_state.commit, consistent_index))
 
 
-def _found(folders: Folders, snapshotter: Snapshotter, new_cluster: NewCluster, unsafe_no_fsync: bool) -> Recovered:
-    wal = _create_wal(folders, new_cluster.member_id, new_cluster.cluster_id, unsafe_no_fsync)
+def _found(data_dir: DataDir, snapshotter: Snapshotter, new_cluster: NewCluster, unsafe_no_fsync: bool) -> Recovered:
+    wal = _create_wal(data_dir, new_cluster.member_id, new_cluster.cluster_id, unsafe_no_fsync)
     entries = new_cluster.entries()
     try:
         hard_state = _write_new_cluster(wal, new_cluster, entries)
@@ -208,12 +181,12 @@ def _found(folders: Folders, snapshotter: Snapshotter, new_cluster: NewCluster, 
 
 
 def _join(
-    folders: Folders, snapshotter: Snapshotter, existing_cluster: ExistingCluster, unsafe_no_fsync: bool
+    data_dir: DataDir, snapshotter: Snapshotter, existing_cluster: ExistingCluster, unsafe_no_fsync: bool
 ) -> Recovered:
     return Recovered(
         member_id=existing_cluster.member_id,
         cluster_id=existing_cluster.cluster_id,
-        wal=_create_wal(folders, existing_cluster.member_id, existing_cluster.cluster_id, unsafe_no_fsync),
+        wal=_create_wal(data_dir, existing_cluster.member_id, existing_cluster.cluster_id, unsafe_no_fsync),
         snapshotter=snapshotter,
         snapshot=Snapshot(),
         hard_state=HardState(),
@@ -226,9 +199,9 @@ def _join(
     )
 
 
-def _create_wal(folders: Folders, member_id: int, cluster_id: int, unsafe_no_fsync: bool) -> Wal:
+def _create_wal(data_dir: DataDir, member_id: int, cluster_id: int, unsafe_no_fsync: bool) -> Wal:
     metadata = etcdserver_pb2.Metadata(NodeID=member_id, ClusterID=cluster_id).SerializeToString()
-    return Wal.create(str(folders.wal), metadata, unsafe_no_fsync=unsafe_no_fsync)
+    return Wal.create(str(data_dir.wal), metadata, unsafe_no_fsync=unsafe_no_fsync)
 
 
 def _write_new_cluster(wal: Wal, new_cluster: NewCluster, entries: list[Entry]) -> HardState:
@@ -238,28 +211,15 @@ def _write_new_cluster(wal: Wal, new_cluster: NewCluster, entries: list[Entry]) 
     return hard_state
 
 
-def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, unsafe_no_fsync: bool) -> Recovered:
-    recorded = valid_snapshot_entries(str(folders.wal))
-    snapshot = snapshotter.load_newest_available(recorded) or Snapshot()
-    start, of_store = WalSnapshot(index=snapshot.index, term=snapshot.term), None
-    if recorded and snapshot.index < recorded[-1].index:
-        of_store = find_snapshot_in_store(DataDir(folders.member.parent))
-        if of_store is not None and of_store.index >= recorded[-1].index:
-            start, snapshot = recorded[-1], of_store
-    # A restore records a snapshot in term 1. Its log begins at index 1, too, but lacks all that was restored.
-    if snapshot.is_empty() and any(each.term == 1 for each in recorded):
-        raise LogRefused(
-            f"{folders.wal} is the log of a restored member, but {folders.snap} has no snapshot of it. "
-            "Check --data-dir first; go on only if the data is lost, and then move the log away, too"
-        )
+def _restart(plan: Plan, snapshotter: Snapshotter, identity: Identity, unsafe_no_fsync: bool) -> Recovered:
+    log, snapshot = plan.facts.log, plan.snapshot
     v2store = V2Store()
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
-    wal, contents = Wal.open(str(folders.wal), start, unsafe_no_fsync=unsafe_no_fsync)
-    if snapshot is of_store:
-        _skip_applied(contents, start, snapshot)
+    wal, _ = Wal.open(str(plan.facts.data_dir.wal), log.start, unsafe_no_fsync=unsafe_no_fsync, as_read=log.as_read)
     # Only after the log was locked: before, these files could belong to a running member.
     snapshotter.remove_orphans()
+    contents = WalContents(wal.metadata, log.hard_state, plan.entries_after(snapshot.index))
     metadata = etcdserver_pb2.Metadata.FromString(contents.metadata)
     if contents.hard_state.is_empty():
         try:
@@ -278,19 +238,8 @@ def _restart(folders: Folders, snapshotter: Snapshotter, identity: Identity, uns
         v2store=v2store,
         is_new=False,
         joined_version=identity.joined_version,
-        is_snapshot_unsaved=snapshot is of_store,
+        is_snapshot_unsaved=snapshot is not log.snapshot,
     )
-
-
-def _skip_applied(contents: WalContents, start: WalSnapshot, snapshot: Snapshot) -> None:
-    """Let the entries begin after a snapshot that was made from the store. Updates `contents` and `snapshot`.
-
-    If the log ends before the store's index, the snapshot is put there, and `check_backend` refuses the start.
-    """
-    count = snapshot.index - start.index
-    last = contents.entries[:count][-1] if count and contents.entries else start
-    snapshot.index, snapshot.term = last.index, last.term
-    del contents.entries[:count]
 
 
 def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb2.Metadata, identity: Identity) -> None:

@@ -8,30 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Snapshot
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import conf_state_of, make_v2store
-from etcdkit.state.members.versions import behavior_of
-from etcdkit.storage.schema import buckets, meta, records
-
-
-def find_snapshot_in_store(data_dir: DataDir) -> Snapshot | None:
-    """Return the snapshot at the store's index; None if the store cannot give it."""
-    try:
-        with data_dir.open_database() as reader:
-
-            def read(bucket: buckets.Bucket) -> dict[bytes, bytes]:
-                return {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}
-
-            if behavior_of(read(buckets.CLUSTER).get(records.CLUSTER_VERSION, b"").decode()).has_v2_api:
-                return None
-            known = read(buckets.META)
-            index, term = (meta.decode_u64(known.get(key)) for key in (meta.CONSISTENT_INDEX, meta.TERM))
-            return make_snapshot(read, index=index, term=term)
-    except StorageError:  # the start reports that when it opens the store
-        return None
+from etcdkit.storage.schema import buckets, records
 
 
 def make_snapshot(read: Callable[[buckets.Bucket], dict[bytes, bytes]], *, index: int, term: int) -> Snapshot:

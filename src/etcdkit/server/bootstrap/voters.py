@@ -23,7 +23,7 @@ from etcdkit.storage.backend.bucket_store import BucketStore
 
 
 def settle_voters(recovered: Recovered, backend: BucketStore, behavior: Behavior) -> None:
-    """Update `recovered`, after `check_backend`. Raise LogRefused if raft cannot get the voters of the member list."""
+    """Update `recovered`. Raise LogRefused if raft cannot get the voters of the member list."""
     if recovered.snapshot.is_empty():  # the log has all changes
         return
     membership = ClusterMembership(recovered.v2store, backend)

@@ -1,7 +1,7 @@
 """The databases from which a rescue can begin, and how complete each one is.
 
-member/store            our database. Its two metas are two states, the older one some entries behind.
-member/snap/db          the work of upstream or of a restore; after the import its name is db.imported
+member/snap/db          our store, whose two metas are two states; or the bbolt file of upstream or of a restore
+member/snap/db.imported such a file after its import
 member/snap/*.snap.db   what a leader sent
 nothing                 the state before the first entry of the log
 """
@@ -9,6 +9,7 @@ nothing                 the state before the first entry of the log
 from __future__ import annotations
 
 import hashlib
+import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
@@ -17,13 +18,15 @@ from typing import NamedTuple
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir import old_layout
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.pages.page_file import PageFile, Roots
 from etcdkit.storage.backend.salvage.unfinished_commit import Item, read_unfinished
 from etcdkit.storage.backend.salvage.verified_salvage import read_verified
-from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_pages
-from etcdkit.storage.backend.store_version import expects_checksums
+from etcdkit.storage.backend.salvage.walk import Gap, Salvage, read_notes, read_pages
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
@@ -78,6 +81,8 @@ class DatabaseState:
     is_openable: bool = False  # by LMDB, as it is
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
     has_checksums: bool = False
+    trusted_after: int = 0  # the revisions up to here got no checksum when they were written
+    is_unproven: bool = False  # nothing ties it to the log
     unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
     # These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
@@ -90,7 +95,7 @@ class DatabaseState:
 
     @property
     def is_doubtful(self) -> bool:
-        return bool(self.suspects or self.unverified)
+        return bool(self.suspects or self.unverified or self.is_unproven)
 
     @property
     def key_gaps(self) -> list[Gap]:
@@ -123,15 +128,17 @@ class DatabaseState:
         backend.flush()
 
 
-def find_states(data_dir: DataDir) -> Iterator[DatabaseState]:
-    """Yield the states of a directory, ours first. Each is read completely, to find out what it lacks."""
+def find_states(data_dir: DataDir, store: Path | None) -> Iterator[DatabaseState]:
+    """Yield the states of a directory, those of its `store` first. Each is read completely, to find what it lacks."""
     verified: list[DatabaseState] = []
-    for path in _version_files(data_dir.store):
-        for state in _read_store(path):
-            yield state
-            if state.has_checksums and buckets.KEY not in state.unverified:
-                verified.append(state)
+    for state in _read_store(store) if store else ():
+        yield state
+        if state.has_checksums and buckets.KEY not in state.unverified:
+            verified.append(state)
     for path in [data_dir.db, data_dir.imported_db, *sorted(data_dir.snap.glob("*.snap.db"), reverse=True)]:
+        if path != data_dir.db and is_lmdb(path):
+            yield from _read_store(path)
+            continue
         summary = _Summary()
         try:
             _read_bolt(path, summary.take)
@@ -146,16 +153,8 @@ def find_states(data_dir: DataDir) -> Iterator[DatabaseState]:
             index=summary.index,
             revision=summary.revision,
             member_ids=summary.member_ids,
+            trusted_after=summary.revision,
         )
-
-
-def _version_files(store: Path) -> list[Path]:
-    """Return the data files of a store: finished ones first, and the newest of those."""
-    if not store.is_dir():
-        return []
-    folders = [path for path in store.iterdir() if path.name.isdecimal() and (path / "data.mdb").exists()]
-    folders.sort(key=lambda path: (not (path / "building").exists(), path.name), reverse=True)
-    return [folder / "data.mdb" for folder in folders]
 
 
 class _Summary:
@@ -203,7 +202,8 @@ class _Summary:
 def _read_store(path: Path) -> list[DatabaseState]:
     """Return the newer state of a store, and the older one if the newer is damaged."""
     states: list[DatabaseState] = []
-    has_checksums = expects_checksums(path.parent.parent)
+    has_checksums = old_layout.has_checksums(path)
+    migrated = _find_migrated_revision(path)
     walk: Walk = read_verified if has_checksums else read_pages
     file = PageFile(path)
     try:
@@ -221,6 +221,7 @@ def _read_store(path: Path) -> list[DatabaseState]:
                 missing_records=None if emptied else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
                 has_checksums=has_checksums,
+                trusted_after=min(migrated, summary.revision) if has_checksums else summary.revision,
                 unverified=salvage.unverified,
             )
             is_verified = has_checksums and buckets.KEY not in salvage.unverified
@@ -230,6 +231,8 @@ def _read_store(path: Path) -> list[DatabaseState]:
             if not is_verified:
                 # A lost sector that is not within one value also hits the head of a record, which is noticed.
                 state.suspects = summary.with_zero_sector + (summary.with_zero_end if salvage.damaged_pages else [])
+            else:
+                state.suspects = [each for each in summary.with_zero_sector if each.revision <= migrated]
             states.append(state)
             if state.is_openable:
                 return states
@@ -239,6 +242,15 @@ def _read_store(path: Path) -> list[DatabaseState]:
     finally:
         file.close()
     return states
+
+
+def _find_migrated_revision(path: Path) -> int:
+    """Return the last revision that may have been corrupt already when a migration gave it a checksum."""
+    notes = read_notes(path)
+    if MIGRATION_KEY not in notes or notes.get(MIGRATED_KEY) == b"":
+        return 0
+    newest = notes.get(MIGRATED_KEY, b"")
+    return decode_revision(newest)[0] if is_revision(newest) else sys.maxsize
 
 
 def _read_states(walk: Walk, path: Path, states: list[Roots], gaps: list[Gap], take: Take) -> None:
@@ -265,7 +277,7 @@ def _read_corrected(imported: Path, newest: bytes, store: DatabaseState, take: T
     """Give the items of an imported file, which has no checksums, and then the store's copies of its revisions."""
 
     def take_copy(bucket: Bucket, key: bytes, value: bytes) -> None:
-        if bucket == buckets.KEY and key <= newest:
+        if bucket == buckets.KEY and key <= newest and decode_revision(key)[0] > store.trusted_after:
             take(bucket, key, value)
 
     _read_bolt(imported, take)

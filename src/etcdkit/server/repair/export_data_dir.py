@@ -1,6 +1,6 @@
 """Exports a stopped member for Go's etcd: a new data directory with the same member in it.
 
-    member/store        -> member/snap/db    as a bbolt file: keys, leases, users, alarms, members
+    member/snap/db      -> the same          as a bbolt file: keys, leases, users, alarms, members
     member/snap/*.snap  -> the same          the newest one that the log records: members, keys of the v2 API
     member/wal          -> the same          a write that a crash interrupted is cut off
 
@@ -25,17 +25,18 @@ from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Entry
 from etcdkit.server.bootstrap.own_version import find_versions
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.server.datadir.decide import Plan
+from etcdkit.server.datadir.inspect import open_reader
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import get_database, plan_start
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import behavior_of, parse_version
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from etcdkit.state.v2store import V2Store
-from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.rewrite import rewrite_bolt
-from etcdkit.storage.schema import buckets, meta, records
+from etcdkit.storage.schema import buckets, records
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot, files, valid_snapshot_entries
+from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.names import list_segments, select_segments
 
 
@@ -48,44 +49,36 @@ class Exported(NamedTuple):
 
 def export_data_dir(source: DataDir, target: Path) -> Exported:
     """Write the new directory. Raise StorageError or OSError; then nothing of it is left."""
-    if not source.has_store:
-        raise StorageError(f"{source.path} has no member/store: Go's etcd starts on it as it is")
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise StorageError(f"{target} exists already, and is not an empty directory")
-    source.check_store_belongs()
-    with source.lock(), keeping_owner(target, target / "member"), removing_on_failure(target / "member"):
-        return _export(source, DataDir(target))
+    with source.lock():
+        plan = plan_start(source)
+        if get_database(plan.facts).is_bolt:
+            raise StorageError(f"{source.db} is a bbolt file: upstream starts on this directory as it is")
+        if plan.snapshot is not plan.facts.log.snapshot:
+            raise StorageError(f"{source.snap} lacks a .snap file: start the member once, so that it makes a new one")
+        with keeping_owner(target, target / "member"), removing_on_failure(target / "member"):
+            return _export(plan, DataDir(target))
 
 
-def _export(source: DataDir, target: DataDir) -> Exported:
-    recorded = valid_snapshot_entries(os.fspath(source.wal))
-    snapshot = find_snapshot(source, [(each.term, each.index) for each in recorded])
+def _export(plan: Plan, target: DataDir) -> Exported:
+    snapshot = plan.snapshot
+    stored = plan.source.cluster_records[buckets.CLUSTER].get(records.CLUSTER_VERSION, b"").decode()
     files.make_directory(os.fspath(target.snap))
-    with StoreReader(source.store) as reader:
-        stored = _read_bucket(reader, buckets.CLUSTER).get(records.CLUSTER_VERSION, b"").decode()
-        index = meta.decode_u64(_read_bucket(reader, buckets.META).get(meta.CONSISTENT_INDEX))
-        if index < snapshot.index:
-            raise StorageError(
-                f"the store is at index {index}, older than the snapshot at index {snapshot.index}: "
-                "start the member once, so that it finishes what it received"
-            )
+    with open_reader(plan.source) as reader:
         rewrite_bolt(reader, target.db, {})
     v2store = V2Store()
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
         Snapshotter(os.fspath(target.snap)).save(snapshot)
     files.sync_directory(os.fspath(target.snap))
-    entries = _copy_log(source.wal, target.wal, WalSnapshot(snapshot.index, snapshot.term), index)
+    entries = _copy_log(plan.facts.data_dir.wal, target.wal, plan.facts.log.start)
     logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
     versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
     return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1])
 
 
-def _read_bucket(reader: StoreReader, bucket: buckets.Bucket) -> dict[bytes, bytes]:
-    return {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}
-
-
-def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int) -> list[Entry]:
+def _copy_log(source: Path, target: Path, start: WalSnapshot) -> list[Entry]:
     """Copy the segments after `start`, and repair the end of the copy as a member's start does. Return the entries."""
     temporary = target.with_name(target.name + ".copy")
     files.make_directory(os.fspath(temporary))
@@ -93,9 +86,6 @@ def _copy_log(source: Path, target: Path, start: WalSnapshot, applied_index: int
         shutil.copyfile(source / name.file_name(), temporary / name.file_name())
     wal, contents = Wal.open(os.fspath(temporary), start)
     wal.close()
-    last_index = start.index + len(contents.entries)
-    if applied_index > last_index:
-        raise StorageError(f"the store is at index {applied_index}, but the log ends at index {last_index}")
     for broken in temporary.glob("*.broken"):
         broken.unlink()
     for path in temporary.iterdir():

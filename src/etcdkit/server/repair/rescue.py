@@ -34,12 +34,16 @@ from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
 from etcdkit.server.bootstrap.own_version import find_versions
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.facts import Facts, State
+from etcdkit.server.datadir.inspect import inspect, is_import_of_log, open_reader, read_store
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.mismatch import find_mismatch
+from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.snap_files import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, find_learner_doubt, replay_v2
-from etcdkit.server.repair.log_snapshot import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.lost_records import refill
 from etcdkit.server.repair.value_check import check_values
 from etcdkit.state.members.membership import VERSION_PATH
@@ -49,6 +53,8 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.user_content import remove_user_content
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.backend.store_version import STORE_FILE
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, records
 
@@ -80,49 +86,75 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
     """
     with ExitStack() as stack:
         stack.enter_context(data_dir.lock())
-        data_dir.check_store_belongs()
+        facts = inspect(data_dir, open_stores=False)
         log = read_remains(os.fspath(data_dir.wal))
-        states: list[DatabaseState] = []
-        is_from_nothing = _is_from_nothing(data_dir, log)
-        for state in find_states(data_dir):
-            check_values(state, log, is_from_nothing=is_from_nothing)
-            states.append(state)
-            if state.is_openable and state.index and not state.suspects:
-                break
+        states = _find_own_states(facts, log)
         if not states and not log.entries:
             raise StorageError(f"{data_dir.path} is not the data directory of a member: it has neither keys nor a log")
         # A new name: what is there may be left from a killed rescue, or belong to the operator.
         scratch = Path(tempfile.mkdtemp(prefix=f"{scratch.name}.", dir=scratch.parent))
         stack.callback(shutil.rmtree, scratch, ignore_errors=True)
-        work = _Work(data_dir, log, states, scratch, apply_uncertain)
+        work = _Work(facts, log, states, scratch, apply_uncertain)
         database = work.open_database()
         stack.callback(database.close)
         v2store = work.read_v2(database)
         yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied, work.version)
 
 
+def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
+    """Return the states that the rescue may begin with. Raise Refusal if the database is not that of the log."""
+    data_dir, database = facts.data_dir, facts.database
+    is_store = is_lmdb(database.path)
+    states: list[DatabaseState] = []
+    for state in find_states(data_dir, database.path if is_store else None):
+        check_values(state, log, is_from_nothing=_is_from_nothing(facts, log))
+        if state.name == str(data_dir.imported_db):
+            # A store was made from the file beside it, or has replaced it.
+            state.is_unproven = not (is_store and states) and not is_import_of_log(data_dir, facts.log)
+        states.append(state)
+        is_intact = state.is_openable or (database.is_bolt and state.name == str(database.path))
+        if is_intact and state.index >= max(1, facts.log.snapshot.index) and not state.suspects:
+            break
+    if is_store and states and states[0].is_openable:
+        read_store(database)
+    elif is_store and database.is_intact:
+        database.state = State.CORRUPT
+        if database.store_id and facts.log.is_intact and not facts.log.store_id:
+            # A start refuses that. The rescue is the last resort, so it reports the doubt instead.
+            database.store_id = b""
+            for state in states:
+                state.is_unproven = True
+    if database.state == State.TOO_NEW:
+        raise Refusal(Reason.TOO_NEW, database.error)
+    if refusal := find_mismatch(facts):
+        raise refusal
+    return states
+
+
 def _find_snapshot_indexes(data_dir: DataDir, log: LogRemains) -> set[int]:
     return {*list_snapshot_indexes(data_dir), *(index for _, index in log.snapshots)}
 
 
-def _is_from_nothing(data_dir: DataDir, log: LogRemains) -> bool:
+def _is_from_nothing(facts: Facts, log: LogRemains) -> bool:
     """Return whether the log begins with the member's first start, on an empty database.
 
     A restored member has a database before its first entry, and a snapshot after the entries that name the members.
     """
     entries = log.entries
-    if not entries or entries[0].index != 1:
+    if not entries or entries[0].index != 1 or facts.log.id_file.has_unlogged_data:
         return False
     first_request = next((entry.index for entry in entries if entry.type == ENTRY_NORMAL), entries[-1].index + 1)
-    return not any(0 < index < first_request for index in _find_snapshot_indexes(data_dir, log))
+    return not any(0 < index < first_request for index in _find_snapshot_indexes(facts.data_dir, log))
 
 
 class _Work:
     """One rescue."""
 
     def __init__(
-        self, data_dir: DataDir, log: LogRemains, states: list[DatabaseState], scratch: Path, apply_uncertain: bool
+        self, facts: Facts, log: LogRemains, states: list[DatabaseState], scratch: Path, apply_uncertain: bool
     ) -> None:
+        data_dir = facts.data_dir
+        self._database = facts.database
         self.notes = [f"damaged log: {fault}" for fault in log.faults]
         if not data_dir.wal.exists():
             self.notes.append(f"no log in {data_dir.wal}. If the member has a --wal-dir, repeat this with that log")
@@ -136,7 +168,7 @@ class _Work:
         self._scratch = scratch
         self._apply_uncertain = apply_uncertain
         self._snapshot_indexes = _find_snapshot_indexes(data_dir, log)
-        self._is_from_nothing = _is_from_nothing(data_dir, log)
+        self._is_from_nothing = _is_from_nothing(facts, log)
         self._log_end = log.entries[-1].index if log.entries else 0
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
@@ -151,7 +183,7 @@ class _Work:
         later = self._log.entries_after(base.index)
         is_current = base.is_openable and base is self._states[0] and (later or not base.unfinished)
         database: StoreReader | BoltReader | None = None
-        if is_current and not any(map(changes_database, later)):
+        if is_current and base.name == str(self._database.path) and not any(map(changes_database, later)):
             try:
                 database = self._open_verified()
             except StorageError as error:  # what surrounds the records is damaged
@@ -162,7 +194,7 @@ class _Work:
         if database is None:
             with closing(Backend.open(self._scratch)) as backend:
                 self._build(backend)
-            database = StoreReader(self._scratch / "store")
+            database = StoreReader(self._scratch / STORE_FILE)
         self._name_end()
         self._name_suspects()
         if any(map(_is_corrupt_alarm, _read_keys(database, buckets.ALARM))):
@@ -174,7 +206,7 @@ class _Work:
 
     def _open_verified(self) -> StoreReader | BoltReader:
         with ExitStack() as stack:
-            database = self._data_dir.open_database()
+            database = open_reader(self._database)
             stack.callback(database.close)
             if isinstance(database, StoreReader):
                 database.verify()
@@ -373,7 +405,7 @@ class _Work:
         if others > len(voter_ids) // 2:
             self.uncertain.append(
                 "later writes of the cluster: the other members were a majority without this one. "
-                "If several directories are left, use the one with the highest revision"
+                "If several directories are left, compare their logs with `etcdutl inspect`"
             )
 
     @cached_property
@@ -388,9 +420,11 @@ class _Work:
             self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be damaged")
         if names := ", ".join(buckets.NAMES[bucket].decode() for bucket in self._base.unverified):
             self.uncertain.append(f"records whose checksums are lost were taken as they are, in the buckets: {names}")
-        if self._base.compared_after > 1 and not self._base.has_checksums:
+        if self._base.is_unproven:
+            self.uncertain.append(f"all keys: nothing proves that the log continues {self._base.name}")
+        if (unchecked := min(self._base.compared_after, self._base.trusted_after)) > 1:
             self.notes.append(
-                f"values up to revision {self._base.compared_after} cannot be compared with the log, "
+                f"values up to revision {unchecked} cannot be compared with the log, "
                 "so a changed byte in one of them is not noticed"
             )
 

@@ -16,9 +16,13 @@ from typing import Final, NamedTuple
 from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.pb import raft_internal_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.facts import Database
+from etcdkit.server.datadir.inspect import inspect
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import get_database
 from etcdkit.state.request.proposal import decode_entry_data
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import replace_buckets
 from etcdkit.storage.schema import buckets, meta
@@ -63,12 +67,6 @@ def detect_version(meta_items: dict[bytes, bytes]) -> Version:
     return OLDEST
 
 
-def read_meta(data_dir: DataDir) -> dict[bytes, bytes]:
-    """Return the bucket `meta`. Raise StorageError."""
-    with data_dir.open_database() as reader:
-        return {key: value for items in reader.iterate(buckets.NAMES[buckets.META]) for key, value in items}
-
-
 def check_migration(data_dir: DataDir, current: Version, target: Version) -> None:
     """Raise MigrationRefused if the database cannot become that of `target`."""
     plan = "cannot create migration plan: "
@@ -105,14 +103,14 @@ def _version_of(entry: Entry) -> Version:
     return Version(3, 5) if proposal.kind >= _FIRST_OF_3_5 or proposal.kind == _AUTH_STATUS else Version(3, 0)
 
 
-def write_version(data_dir: DataDir, target: Version) -> None:
+def write_version(database: Database, target: Version) -> None:
     """Make the database that of `target`, atomically. Raise StorageError."""
     value = target.stored.encode() if target > OLDEST else None
-    (_change_store if data_dir.has_store else _change_file)(data_dir, value)
+    (_change_file if database.is_bolt else _change_store)(database, value)
 
 
-def _change_store(data_dir: DataDir, value: bytes | None) -> None:
-    backend = Backend.open(data_dir.member)
+def _change_store(database: Database, value: bytes | None) -> None:
+    backend = Backend.open(StoreFolder(database.path, has_checksums=database.has_checksums))
     try:
         if value is None:
             backend.delete(buckets.META, meta.STORAGE_VERSION)
@@ -123,13 +121,13 @@ def _change_store(data_dir: DataDir, value: bytes | None) -> None:
         backend.close()
 
 
-def _change_file(data_dir: DataDir, value: bytes | None) -> None:
-    items = read_meta(data_dir)
+def _change_file(database: Database, value: bytes | None) -> None:
+    items = dict(database.cluster_records[buckets.META])
     items.pop(meta.STORAGE_VERSION, None)
     if value is not None:
         items[meta.STORAGE_VERSION] = value
-    with BoltReader(data_dir.db) as reader:
-        replace_buckets(reader, data_dir.db, {buckets.NAMES[buckets.META]: sorted(items.items())})
+    with BoltReader(database.path) as reader:
+        replace_buckets(reader, database.path, {buckets.NAMES[buckets.META]: sorted(items.items())})
 
 
 def migrate(
@@ -137,7 +135,8 @@ def migrate(
 ) -> None:
     """Migrate the database; `log` gets level, text and fields. Raise MigrationRefused or StorageError."""
     with data_dir.lock():
-        current = detect_version(read_meta(data_dir))
+        database = get_database(inspect(data_dir))
+        current = detect_version(database.cluster_records[buckets.META])
         if current == target:
             log("info", "storage version up-to-date", {"storage-version": str(current)})
             return
@@ -149,7 +148,7 @@ def migrate(
             log("info", "normal migrate failed, trying with force", {"error": str(error)})
         else:
             is_forced = False
-    write_version(data_dir, target)
+    write_version(database, target)
     if not is_forced:
         step = 1 if target > current else -1
         for minor in range(current.minor + step, target.minor + step, step):

@@ -15,8 +15,8 @@ from typing import Final
 
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.state.request.proposal import V2, decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.user_content import has_user_content

@@ -18,8 +18,6 @@ poll() has something new to do.
 
 from __future__ import annotations
 
-import logging
-import os
 import time
 from collections.abc import Callable, Generator
 from functools import partial
@@ -29,7 +27,6 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
-from etcdkit.storage.backend.checksums.migration import add_checksums
 from etcdkit.storage.backend.checksums.scrub import scrub_steps
 from etcdkit.storage.backend.committer import Committer
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
@@ -42,7 +39,7 @@ from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.store_version import STORE_FILE, StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
 
 # How often flush checks whether a job still holds commits back.
@@ -68,7 +65,7 @@ class Backend(Layers):
         self._store = store
         self._map_size = map_size
         self._jobs = Jobs()
-        self._cleanup = StoreCleanup(store)
+        self._cleanup = StoreCleanup()
         self._worker = Worker(wake)
         self._committer = Committer(
             self,
@@ -84,24 +81,18 @@ class Backend(Layers):
     @classmethod
     def open(
         cls,
-        directory: Path | str | os.PathLike[str],
+        place: StoreFolder | Path | str,
         *,
         batch_interval_seconds: float = 0.1,
         batch_limit: int = 10_000,
         map_size: int = MAP_BYTES,
         wake: Callable[[], None] | None = None,
-        log: logging.Logger | None = None,
     ) -> Backend:
-        """Open the store in `directory`/store (a member's folder); create an empty one if there is none.
-
-        A member passes its `log`: then the store of an earlier release is migrated. Offline tools keep the schema.
-        """
-        store = StoreFolder(Path(directory) / "store")
+        """Open the store in a member's directory, or take over a `StoreFolder`. A missing store is created."""
+        store = place if isinstance(place, StoreFolder) else StoreFolder(Path(place) / STORE_FILE)
         version: StoreVersion | None = None
         try:
             version = store.open_current(map_size)
-            if log is not None and not version.has_checksums:
-                add_checksums(store, version, log)
             return cls(
                 store,
                 version,
@@ -117,7 +108,7 @@ class Backend(Layers):
             if version is not None and isinstance(error, LMDB_DAMAGE):
                 raise version.damaged(str(error)) from error
             if isinstance(error, (lmdb.Error, OSError)):
-                raise StorageError(f"cannot open the store {store.directory}: {error}") from error
+                raise StorageError(f"cannot open the store {store.path}: {error}") from error
             raise
 
     # -- committing

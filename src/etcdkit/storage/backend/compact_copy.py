@@ -35,10 +35,6 @@ _PAGE_HEAD: Final = struct.Struct("<10xHHH")
 _KIND_FLAGS: Final = 0x7F  # with the flag "dirty", which no page on disk has
 
 
-def data_file(version_path: Path) -> Path:
-    return version_path / "data.mdb"
-
-
 def verify_store(reader: BackendReader) -> None:
     """Check records and lookups. Raise StoreDamaged."""
     reader.verify()
@@ -128,7 +124,7 @@ def write_copy(reader: BackendReader, version_path: Path) -> None:
     directory = version_path.parent
     size = reader.version.used_bytes(reader.txn)
     check_room(directory, size, reserve_bytes=reserve_for(size))
-    descriptor = os.open(data_file(version_path), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    descriptor = os.open(version_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     with open(descriptor, "wb") as file, closing(CompactCopy(reader)) as copy:
         for piece in copy:
             # The member goes on writing to the same disk.

@@ -30,8 +30,9 @@ LMDB_DAMAGE: Final = (
 
 
 class StoreDamaged(StorageError):
-    """Names the file `<store>/<version>/data.mdb`, what is damaged in it, and the recovery steps."""
+    """Names the file, what is corrupt in it, and the recovery steps."""
 
     def __init__(self, file: Path, what: str) -> None:
-        super().__init__(f"{file} is damaged: {what}. {rescue_hint(file.parent.parent)}")
         self.what = what
+        self.finding = f"{file} is corrupt: {what}"
+        super().__init__(f"{self.finding}. {rescue_hint(file)}")

@@ -15,9 +15,10 @@ from types import TracebackType
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.jobs.defragment_job import verify_copy
+from etcdkit.storage.backend.compact_copy import verify_copy, write_copy
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.reader import BackendReader, Item
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion, expects_checksums
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.schema import buckets
 
 
@@ -32,15 +33,11 @@ class StoreSize:
 class StoreReader:
     """Reads all buckets of a store, with the interface of `BoltReader`; a context manager. No file is changed."""
 
-    def __init__(self, directory: Path) -> None:
-        self._store = StoreFolder(directory, readonly=True)
+    def __init__(self, file: Path, *, has_checksums: bool | None = None) -> None:
+        self._store = StoreFolder(file, readonly=True, has_checksums=has_checksums)
         try:
-            current = self._store.find_current()
-            if current is None:
-                raise StorageError(f"{directory} holds no store")
-            self._version = StoreVersion(
-                current, readonly=True, is_shared=False, has_checksums=expects_checksums(directory)
-            )
+            self._store.check_current()
+            self._version = StoreVersion(file, readonly=True, is_shared=False, has_checksums=self._store.has_checksums)
             try:
                 self._reader = BackendReader(self._version)
             except BaseException:
@@ -62,6 +59,18 @@ class StoreReader:
         """Yield the items of a bucket in order, in lists."""
         return self._reader.iterate_chunks(buckets.BY_NAME[bucket], b"", None)
 
+    def find_last(self, bucket: bytes) -> Item | None:
+        """Return the last item of a bucket without long keys."""
+        try:
+            with self._reader.txn.cursor(self._version.dbs[buckets.BY_NAME[bucket]]) as cursor:
+                key = cursor.key() if cursor.last() else None
+        except LMDB_DAMAGE as error:
+            raise self._version.damaged(str(error)) from error
+        return None if key is None else (key, self._reader.get(buckets.BY_NAME[bucket], key) or b"")
+
+    def size_bytes(self) -> int:
+        return self._version.file_bytes()
+
     def verify(self) -> None:
         """Read everything. Raise StoreDamaged."""
         self._reader.verify()
@@ -81,44 +90,33 @@ class StoreReader:
         self.close()
 
 
-def defragment_store(directory: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:
-    """Defragment the store in `directory`: call `on_begin` with the old size, return the new. Raise StorageError."""
-    store = StoreFolder(directory)
+def defragment_store(
+    file: Path, on_begin: Callable[[StoreSize], None], *, has_checksums: bool | None = None
+) -> StoreSize:
+    """Defragment a store: call `on_begin` with the old size, return the new. Raise StorageError."""
     try:
-        current = store.find_current()
-        if current is None:
-            raise StorageError(f"{directory} holds no store")
-        old = StoreVersion(current, readonly=True, has_checksums=expects_checksums(directory))
-        try:
+        file.stat()  # a missing store is not created
+        with closing(StoreFolder(file, has_checksums=has_checksums)) as store, closing(store.open_current(0)) as old:
             on_begin(_size_of(old))
-            with closing(BackendReader(old)) as reader:
-                reader.verify()
-            new = store.copy_version(old)
-            size = _verify_copy(store, old, new)
-        except (lmdb.Error, OSError) as error:
-            raise StorageError(f"cannot copy {current}: {error}") from error
-        finally:
-            old.close()
-        store.finish_version(new, origin="defragmentation", has_checksums=old.has_checksums)
-        store.remove(current)
-        return size
-    finally:
-        store.close()
+            return _replace_by_copy(store, old)
+    except (lmdb.Error, OSError) as error:
+        raise StorageError(f"cannot copy {file}: {error}") from error
 
 
-def _verify_copy(store: StoreFolder, old: StoreVersion, path: Path) -> StoreSize:
-    """Return the size of the copy at `path`. Remove it if it is damaged."""
+def _replace_by_copy(store: StoreFolder, old: StoreVersion) -> StoreSize:
+    path = store.begin_version()
     try:
-        with closing(StoreVersion(path, readonly=True, is_shared=False, has_checksums=old.has_checksums)) as copy:
-            for _ in verify_copy(old, copy):
-                continue
+        with closing(BackendReader(old)) as reader:
+            write_copy(reader, path)
+        verify_copy(old, path)
+        with closing(StoreVersion(path, map_size=0, has_checksums=old.has_checksums)) as copy:
+            store.finish_version(copy)
             return _size_of(copy)
-    except StorageError:
+    finally:
         store.remove(path)
-        raise
 
 
 def _size_of(version: StoreVersion) -> StoreSize:
-    total = (version.path / "data.mdb").stat().st_size
+    total = version.path.stat().st_size
     with version.env.begin() as txn:
         return StoreSize(total, min(version.used_bytes(txn), total))

@@ -1,17 +1,16 @@
-"""Cleanup of replaced store versions: each is closed and removed as soon as no read transaction uses it."""
+"""Cleanup of replaced store versions: each is closed, which frees its space, once no read transaction uses it."""
 
 from __future__ import annotations
 
 import threading
 
-from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.backend.store_version import StoreVersion
 
 
 class StoreCleanup:
     """The replaced versions of one store."""
 
-    def __init__(self, store: StoreFolder) -> None:
-        self._store = store
+    def __init__(self) -> None:
         self._waiting: list[StoreVersion] = []
         self._removals: list[threading.Thread] = []
 
@@ -25,7 +24,7 @@ class StoreCleanup:
         self.sweep()
 
     def sweep(self) -> None:
-        """Close and remove versions without readers. Readers do not report their end, so call it from time to time."""
+        """Close versions without readers. Readers do not report their end, so call it from time to time."""
         if not self._waiting and not self._removals:
             return
         pinned = [version for version in self._waiting if version.pins]
@@ -36,21 +35,14 @@ class StoreCleanup:
         self._removals = [thread for thread in self._removals if thread.is_alive()]
 
     def close(self) -> None:
-        """Close all versions and wait for running removals.
-
-        Versions that still had readers are removed by the next open of the store.
-        """
+        """Close all versions and wait for running removals."""
         for version in self._waiting:
             version.close()
         for removal in self._removals:
             removal.join()
 
     def _remove(self, version: StoreVersion) -> None:
-        def close_and_remove() -> None:
-            version.close()
-            self._store.remove(version.path)
-
-        # To unmap and unlink a large file takes long. After a crash in between, the next open removes the folder.
-        removal = threading.Thread(target=close_and_remove, name="etcdkit-removal")
+        # To unmap a large file and free its blocks takes long.
+        removal = threading.Thread(target=version.close, name="etcdkit-removal")
         removal.start()
         self._removals.append(removal)

@@ -1,23 +1,21 @@
-"""Versions of a store (`StoreVersion`): each is one LMDB environment, and a pointer file names the current one.
+"""Versions of a store (`StoreVersion`): each is one LMDB file.
 
-    <store>/current           JSON: version of the schema, number (`generation`), origin; fsynced, atomically renamed
-    <store>/lock              flocked while a process has the store open
-    <store>/<number>/         data.mdb, lock.mdb; while it is being built also a file `building`
+    db                 the current version; flocked while a process has it open, as upstream's file is
+    db-lock            LMDB's table of readers; it has no data
+    db.tmp.<random>    a version that is being built, with its own `-lock`
+    db.no-checksums    says that `db` has none yet (migration.py)
 
 An operation that replaces the whole content (defragmentation, a received snapshot, import of a bbolt file) builds a new
-version beside the current one and then moves the pointer. These rules make a crash harmless at any moment:
-
-  * A version has the file `building` until the pointer names it. Its data is synced before the pointer moves.
-  * Open removes unfinished versions and older ones. Without a pointer only unfinished versions may exist: if there
-    is a finished one, the pointer file was lost, and open refuses the store.
-  * LMDB must not open one path twice in a process: every version gets a new number.
+version beside the current one, syncs it, and renames it over that. So a crash leaves one complete version, and the next
+open removes the unfinished ones. If `db` is a symbolic link, all this happens beside its target.
 """
 
 from __future__ import annotations
 
 import fcntl
-import json
 import os
+import secrets
+import shutil
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, Final
@@ -26,9 +24,9 @@ import lmdb
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
-from etcdkit.base.files import sync_directory, write_atomically
-from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.checksums.blocks import DATABASE, items_of_empty_store
+from etcdkit.base.files import sync_directory
+from etcdkit.base.invariant import InUse, StorageError, TooNew
+from etcdkit.storage.backend.checksums.blocks import DATABASE, ID_KEY, SCHEMA_KEY, decode_schema, items_of_empty_store
 from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
 from etcdkit.storage.backend.map_size import (
     MAP_BYTES,
@@ -38,23 +36,19 @@ from etcdkit.storage.backend.map_size import (
     has_room,
     is_nearly_full,
 )
-from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT, read_format
+from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT, is_lmdb, read_format
 from etcdkit.storage.backend.pages.page_check import check_pages
 from etcdkit.storage.backend.pages.wholeness import check_whole
-from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets
-from etcdkit.storage.wal.files import preallocate
+from etcdkit.storage.wal.files import make_directory, preallocate, storage_errors
 
 SCHEMA_VERSION: Final = 2
-# That of releases up to 0.3.0; see migration.py.
-SCHEMA_WITHOUT_CHECKSUMS: Final = 1
+# Below a member's directory.
+STORE_FILE: Final = "snap/db"
 # LMDB's default. Every process and every read transaction takes one slot.
 READERS_MAX: Final = 126
 # The size of LMDB's lock file: a header, and 64 bytes for each reader.
 LOCK_FILE_BYTES: Final = 128 + 64 * READERS_MAX
-
-_POINTER: Final = "current"
-_BUILDING: Final = "building"
 
 
 class StoreVersion:
@@ -71,27 +65,26 @@ class StoreVersion:
     ) -> None:
         """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open.
 
-        `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` comes from the pointer,
-        never from the file: damage must not turn the verification off.
+        `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` never comes from
+        the file itself: corruption must not turn the verification off.
         """
         self.path = path
         self.pins = 0  # Read transactions besides the backend's own; a replaced version is closed when there are none.
-        self.number = int(path.name)
         self.damage: StoreDamaged | None = None  # The first that any reader found. Backend.poll raises it again.
         # The totals that a new transaction may see: those of the last commit, and of the one in flight.
         self.expected_totals: list[bytes] = []
         self.checksums_db: Any = None
-        data = path / "data.mdb"
-        file_format = read_format(data)
+        file_format = read_format(path)
         if file_format not in ENGINES:
-            raise StorageError(f"{data} has LMDB's file format {file_format}, which this program does not read")
-        file_bytes = data.stat().st_size if data.exists() else 0
+            raise TooNew(f"{path} has LMDB's file format {file_format}, which this program does not read")
+        file_bytes = path.stat().st_size if path.exists() else 0
         self._map_bytes = max(file_bytes, 1) if readonly else choose_map_bytes(file_bytes, map_size)
         try:
             if not readonly:
-                _allocate_lock_file(path / "lock.mdb")
+                _allocate_lock_file(_lock_file_of(path))
             self.env = lmdb.open(
                 os.fspath(path),
+                subdir=False,
                 lib_version=ENGINES[file_format],
                 map_size=self._map_bytes,
                 max_dbs=buckets.COUNT + 1,
@@ -113,12 +106,26 @@ class StoreVersion:
             raise StorageError(f"cannot open the store {path}: {error}") from error
 
     def _open_databases(self, *, is_new: bool, has_checksums: bool) -> None:
-        self.dbs = tuple([self.env.open_db(name, create=is_new) for name in buckets.NAMES])
         if has_checksums:
             self.checksums_db = self.env.open_db(DATABASE, create=is_new)
             if is_new:
                 with self.env.begin(write=True) as txn:
                     txn.cursor(self.checksums_db).putmulti(items_of_empty_store())
+            check_schema(self.path, decode_schema(self.read_note(SCHEMA_KEY)) or SCHEMA_VERSION)
+        self.dbs = tuple([self.env.open_db(name, create=is_new) for name in buckets.NAMES])
+
+    def read_note(self, key: bytes) -> bytes:
+        """Return a record about the store itself (blocks.py); empty if it has none."""
+        if not self.has_checksums:
+            return b""
+        with self.env.begin() as txn:
+            return bytes(txn.get(key, b"", self.checksums_db))
+
+    def write_id(self, store_id: bytes) -> None:
+        """Commit the ID that ties the store to its log. A store without checksums has no place for one."""
+        if self.has_checksums and self.read_note(ID_KEY) != store_id:
+            with self.env.begin(write=True) as txn:
+                txn.put(ID_KEY, store_id, db=self.checksums_db)
 
     @property
     def has_checksums(self) -> bool:
@@ -127,7 +134,7 @@ class StoreVersion:
     def damaged(self, what: str) -> StoreDamaged:
         """Return the error to raise. It is kept, so that the member stops even if a caller swallows it."""
         if self.damage is None:
-            self.damage = StoreDamaged(self.path / "data.mdb", what)
+            self.damage = StoreDamaged(self.path, what)
         return self.damage
 
     def confirm_commit(self) -> None:
@@ -171,69 +178,51 @@ class StoreVersion:
 
 
 class StoreFolder:
-    """The directory that holds the store versions; locked while open. With `readonly` nothing in it is changed."""
+    """The current version of a store, which is locked while this is open, and the place for new ones."""
 
-    def __init__(self, directory: Path, *, readonly: bool = False) -> None:
-        self.directory = directory
-        self._is_readonly = readonly
-        try:
-            if not readonly and not directory.exists():
-                directory.mkdir(mode=0o700, parents=True)
-                sync_directory(directory.parent)
-            flags = os.O_RDONLY if readonly else os.O_RDWR | os.O_CREAT
-            self._lock = os.open(directory / "lock", flags | os.O_CLOEXEC, 0o600)
-        except OSError as error:
-            raise StorageError(f"cannot open the store {directory}: {error}") from error
-        try:
-            fcntl.flock(self._lock, (fcntl.LOCK_SH if readonly else fcntl.LOCK_EX) | fcntl.LOCK_NB)
-        except OSError as error:
-            os.close(self._lock)
-            raise StorageError(f"the store {directory} is in use by another process") from error
+    def __init__(
+        self, file: Path, *, readonly: bool = False, has_checksums: bool | None = None, is_checked: bool = False
+    ) -> None:
+        """With `readonly` nothing is changed. `is_checked`: the caller has just checked the file's pages."""
+        self._marker = _marker_of(file)
+        self._is_checked = is_checked
+        self._store_id = b""
+        self._lock: int | None = None
+        with storage_errors(f"cannot open the store {file}"):
+            self.has_checksums = expects_checksums(file) if has_checksums is None else has_checksums
+            self.path = file.parent / file.readlink() if file.is_symlink() else file
+            self.directory = self.path.parent
+            if readonly or file.is_symlink() or file.exists():
+                # The import of a bbolt file reads it with a shared lock of its own.
+                self._lock = _take_lock(self.path, is_shared=readonly or not is_lmdb(self.path))
+            elif not self.directory.exists():
+                make_directory(os.fspath(self.directory))
+            if not readonly:
+                for unfinished in self.directory.glob(f"{self.path.name}.tmp.*"):
+                    self.remove(unfinished)
 
     def close(self) -> None:
         """Release the lock."""
-        os.close(self._lock)
+        if self._lock is not None:
+            os.close(self._lock)
+            self._lock = None
 
-    def find_current(self) -> Path | None:
-        """Return the current version, or None in a new store; remove what crashes left behind."""
-        number = self._read_pointer()
-        # Before anything is removed: if the pointer is damaged, another version has the data.
-        if number is not None and not (self._path(number) / "data.mdb").exists():
-            hint = rescue_hint(self.directory)
-            raise StorageError(f"the store {self.directory} points to version {number}, which is missing. {hint}")
-        for path in self._versions():
-            if int(path.name) == number:
-                continue
-            # An empty folder is unfinished, too: a crash came before it got its mark.
-            if number is None and any(path.iterdir()) and not (path / _BUILDING).exists():
-                raise StorageError(
-                    f"the store {self.directory} has the version {path.name} but its pointer file "
-                    f"{_POINTER!r} is missing. {rescue_hint(self.directory)}"
-                )
-            # We leave only older versions and unfinished ones behind. Any other may be the only copy of some data.
-            is_left_over = number is None or int(path.name) < number or (path / _BUILDING).exists()
-            if not self._is_readonly and (is_left_over or not any(path.iterdir())):
-                self.remove(path)
-        if number is None:
-            return None
-        current = self._path(number)
-        if read_format(current / "data.mdb") == OWN_FORMAT:
-            check_whole(current / "data.mdb")
-            check_pages(current / "data.mdb")
-        if not self._is_readonly:
-            (current / _BUILDING).unlink(missing_ok=True)
-        return current
+    def check_current(self) -> None:
+        """Raise StoreDamaged if LMDB cannot safely open the current version."""
+        if not self._is_checked and read_format(self.path) == OWN_FORMAT:
+            check_whole(self.path)
+            check_pages(self.path)
 
     def open_current(self, map_size: int) -> StoreVersion:
         """Open the current version for writing. Make it if there is none, convert it if it has another format."""
-        path = self.find_current()
-        if path is None:
+        if not self.path.exists():
             return self._make_current(None, map_size)
-        if read_format(path / "data.mdb") == OWN_FORMAT:
-            return StoreVersion(path, map_size=map_size, has_checksums=expects_checksums(self.directory))
-        with closing(StoreVersion(path, readonly=True, has_checksums=False)) as old:
-            version = self._make_current(old, max(map_size, 2 * (path / "data.mdb").stat().st_size))
-        self.remove(path)
+        self.check_current()
+        if read_format(self.path) != OWN_FORMAT:
+            with closing(StoreVersion(self.path, readonly=True, is_shared=False, has_checksums=False)) as old:
+                return self._make_current(old, max(map_size, 2 * self.path.stat().st_size))
+        version = StoreVersion(self.path, map_size=map_size, has_checksums=self.has_checksums)
+        self._store_id = version.read_note(ID_KEY)
         return version
 
     def _make_current(self, old: StoreVersion | None, map_size: int) -> StoreVersion:
@@ -246,36 +235,33 @@ class StoreFolder:
                 with old.env.begin() as source, version.env.begin(write=True) as target:
                     for old_db, new_db in zip(old.dbs, version.dbs, strict=True):
                         target.cursor(new_db).putmulti(source.cursor(old_db).iternext(), append=True)
-            self.finish_version(version.path, origin="new" if old is None else "conversion", has_checksums=old is None)
+            self.finish_version(version)
         except BaseException:
             version.close()
             raise
         return version
 
     def begin_version(self) -> Path:
-        """Make the folder of a new version, marked as unfinished."""
-        number = (self._read_pointer() or 0) + 1
-        while (path := self._path(number)).exists():
-            number += 1
-        path.mkdir(mode=0o700)
-        (path / _BUILDING).touch(mode=0o600)
-        sync_directory(path)
-        sync_directory(self.directory)
-        return path
+        """Return the path for a new version. It is never used again: LMDB must not open a path twice in a process."""
+        return self.directory / f"{self.path.name}.tmp.{secrets.token_hex(8)}"
 
-    def copy_version(self, old: StoreVersion) -> Path:
-        """Make a compact copy of `old`, as an unfinished version. The caller verifies it.
+    def link_version(self, file: Path) -> Path:
+        """Make an unfinished version of a received store, without a copy if possible. The caller verifies its records.
 
-        Raise OSError, lmdb.Error or StoreDamaged; then nothing is left.
+        Raise OSError or StoreDamaged; then nothing is left.
         """
-        self._check_room_for_copy(old)
+        check_whole(file)
+        check_pages(file)
         path = self.begin_version()
+        with suppress(OSError):  # another file system, or one without hard links
+            os.link(file, path)
+            return path
+        size = file.stat().st_size
+        check_room(self.directory, size, reserve_bytes=reserve_for(size))
         try:
-            old.env.copy(str(path), compact=True)
-        except BaseException as error:
+            shutil.copyfile(file, path)
+        except BaseException:
             self.remove(path)
-            if isinstance(error, LMDB_DAMAGE):
-                raise old.damaged(str(error)) from error
             raise
         return path
 
@@ -284,74 +270,74 @@ class StoreFolder:
             size = old.used_bytes(txn)
         check_room(self.directory, size, reserve_bytes=reserve_for(size))
 
-    def finish_version(self, path: Path, *, origin: str, has_checksums: bool = True) -> None:
-        """Make a completely built version the current one. This syncs its files."""
-        sync_file(path / "data.mdb")
-        sync_directory(path)
-        self.write_pointer(path, origin=origin, has_checksums=has_checksums)
-        (path / _BUILDING).unlink()
+    def finish_version(self, version: StoreVersion) -> None:
+        """Make a completely built version the current one, durably. No other process may be opening the store."""
+        version.write_id(self._store_id)  # a peer's file has the peer's
+        version.path.chmod(0o600)
+        sync_file(version.path)
+        lock = _take_lock(version.path, is_shared=False)
+        try:
+            # First, because after a crash, a child process may keep the old table of readers alive.
+            _lock_file_of(version.path).rename(_lock_file_of(self.path))
+            version.path.rename(self.path)
+        except BaseException:
+            os.close(lock)
+            raise
+        self.close()
+        self._lock, version.path = lock, self.path
+        sync_directory(self.directory)
+        if version.has_checksums:
+            self.require_checksums()
 
-    def write_pointer(self, path: Path, *, origin: str, has_checksums: bool = True) -> None:
-        """Name the current version and its schema. Its files must be synced."""
-        schema = SCHEMA_VERSION if has_checksums else SCHEMA_WITHOUT_CHECKSUMS
-        pointer = {"schema": schema, "generation": int(path.name), "origin": origin}
-        write_atomically(self.directory / _POINTER, json.dumps(pointer).encode() + b"\n")
+    def require_checksums(self) -> None:
+        """Record that the current version has checksums, which must be synced."""
+        self.has_checksums = True
+        if self._marker.exists():
+            self._marker.unlink()
+            sync_directory(self._marker.parent)
 
     def remove(self, path: Path) -> None:
-        """Remove a version that is not the current one. Files that we did not make stay."""
+        """Remove an unfinished version."""
+        assert path != self.path
         with suppress(OSError):
-            for name in ("data.mdb", "lock.mdb", _BUILDING):
-                (path / name).unlink(missing_ok=True)
-            path.rmdir()
-
-    def _path(self, number: int) -> Path:
-        return self.directory / f"{number:08d}"
-
-    def _versions(self) -> list[Path]:
-        return sorted(path for path in self.directory.iterdir() if path.name.isdecimal() and path.is_dir())
-
-    def _read_pointer_fields(self) -> dict[str, Any] | None:
-        try:
-            text = (self.directory / _POINTER).read_bytes()
-        except FileNotFoundError:
-            return None
-        except OSError as error:
-            raise StorageError(f"cannot read the pointer of the store {self.directory}: {error}") from error
-        try:
-            fields = json.loads(text)
-        except ValueError as error:
-            raise self._unreadable_pointer(str(error)) from error
-        if not isinstance(fields, dict):
-            raise self._unreadable_pointer(repr(text))
-        return fields
-
-    def _unreadable_pointer(self, reason: str) -> StorageError:
-        hint = rescue_hint(self.directory)
-        return StorageError(f"the pointer of the store {self.directory} is not readable: {reason}. {hint}")
-
-    def _read_pointer(self) -> int | None:
-        fields = self._read_pointer_fields()
-        if fields is None:
-            return None
-        schema, number = fields.get("schema"), fields.get("generation")
-        if not isinstance(schema, int) or schema < 1:
-            raise self._unreadable_pointer(f"it names no schema: {schema!r}")
-        if schema > SCHEMA_VERSION:
-            raise StorageError(
-                f"the store {self.directory} has schema version {schema}, this program knows {SCHEMA_VERSION}: "
-                "it was written by another version of etcdkit"
-            )
-        if not isinstance(number, int) or number < 1:
-            raise self._unreadable_pointer(f"it names no version: {number!r}")
-        return number
+            path.unlink(missing_ok=True)
+            _lock_file_of(path).unlink(missing_ok=True)
 
 
-def expects_checksums(store: Path) -> bool:
-    """Return whether the current version of a store must have checksums: unless its pointer clearly says no."""
-    try:
-        return bool(json.loads((store / _POINTER).read_bytes())["schema"] != SCHEMA_WITHOUT_CHECKSUMS)
-    except (OSError, ValueError, KeyError, TypeError):
-        return True
+def check_schema(file: Path, schema: int) -> None:
+    if schema > SCHEMA_VERSION:
+        raise TooNew(
+            f"the store {file} has schema version {schema}, this program knows {SCHEMA_VERSION}: "
+            "start the release of etcdkit that wrote it"
+        )
+
+
+def expects_checksums(file: Path) -> bool:
+    """Return whether a store must have checksums: unless a file beside it says no."""
+    return not os.path.exists(_marker_of(file))
+
+
+def mark_without_checksums(file: Path) -> None:
+    _marker_of(file).touch(mode=0o600)
+    sync_directory(file.parent)
+
+
+def _marker_of(file: Path) -> Path:
+    return Path(f"{file}.no-checksums")
+
+
+def _lock_file_of(file: Path) -> Path:
+    return Path(f"{file}-lock")
+
+
+def _take_lock(file: Path, *, is_shared: bool) -> int:
+    descriptor = os.open(file, (os.O_RDONLY if is_shared else os.O_RDWR) | os.O_CLOEXEC)
+    with suppress(OSError):
+        fcntl.flock(descriptor, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+        if os.path.samestat(os.fstat(descriptor), file.stat()):  # else its owner has just replaced it
+            return descriptor
+    os.close(descriptor)
+    raise InUse(f"the store {file} is in use by another process")
 
 
 def _database_bytes(stat: Any) -> int:

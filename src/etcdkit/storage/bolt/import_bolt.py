@@ -3,14 +3,12 @@
 Rules
   * The new version becomes current only when it is complete and synced. A crash before that changes nothing, and the
     next start repeats the import.
-  * The bbolt file is only read. Once the store is durable, `snap/db` is renamed, so that a backup job which copies it
-    fails instead of saving old data. Under its new name it can still rebuild a lost store, together with the log.
+  * The bbolt file is only read.
   * An unknown bucket is refused: dropping it would lose data and change the result of Hash.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from itertools import chain
 from pathlib import Path
@@ -20,11 +18,10 @@ import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.file_digest import has_digest, matches_digest
-from etcdkit.base.files import sync_directory
-from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.backend import Backend
+from etcdkit.base.invariant import StorageError, TooNew
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.full_disk import explain_failure
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.reader import CHUNK_ITEMS
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
@@ -34,111 +31,39 @@ from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import is_revision
-from etcdkit.storage.wal.files import storage_errors
 
 # LMDB keeps the changed pages of a transaction in memory, so commit after this many bytes.
 COMMIT_BYTES = 32 * 1024 * 1024
 # LMDB needs about twice the room of bbolt if values are a little over half a page; this leaves a margin.
 LMDB_FACTOR_MAX = 4
-IMPORTED_NAME = "db.imported"
-
-
-def open_or_import(directory: Path | str | os.PathLike[str], **options: Any) -> Backend:
-    """Open the store of a member's folder; if there is none yet, import `snap/db` of Go's etcd.
-
-    `options` are those of Backend.open.
-    """
-    db = Path(directory) / "snap" / "db"
-    source = db if db.exists() else db.with_name(IMPORTED_NAME)
-    if source.exists() and not has_store(Path(directory)):
-        import_bolt(source, directory)
-        _rename_imported(source)
-    backend = Backend.open(directory, **options)
-    try:
-        if db.exists():  # left by an earlier release, or by a crash right after the import
-            check_not_newer(db, backend)
-            _rename_imported(db)
-    except BaseException:
-        backend.close()
-        raise
-    return backend
-
-
-def _rename_imported(db: Path) -> None:
-    with storage_errors(f"cannot rename {db}"):
-        db.replace(db.with_name(IMPORTED_NAME))
-        sync_directory(db.parent)
-
-
-def has_store(directory: Path) -> bool:
-    """Return whether a member's folder has a store of ours. Raise StorageError if that is damaged or in use."""
-    if not (directory / "store").exists():
-        return False
-    store = StoreFolder(directory / "store")
-    try:
-        return store.find_current() is not None
-    finally:
-        store.close()
-
-
-def check_not_newer(db: Path, backend: Backend) -> None:
-    """Raise StorageError if the bbolt file has applied more entries than our store."""
-    index = read_consistent_index(db)
-    if index > backend.consistent_index:
-        raise StorageError(
-            f"{db} is at raft index {index}, newer than our store at {backend.consistent_index}: another etcd has run "
-            "on this data directory since; remove the folder `store` to take its data over"
-        )
-
-
-def read_consistent_index(path: Path) -> int:
-    """Return the consistent index of a bbolt file."""
-    with BoltReader(path) as reader:
-        return meta.decode_u64(reader.get(buckets.NAMES[buckets.META], meta.CONSISTENT_INDEX))
-
-
-def import_bolt(
-    path: Path | str | os.PathLike[str],
-    target_dir: Path | str | os.PathLike[str],
-    *,
-    origin: str = "bbolt",
-) -> None:
-    """Make `target_dir`/store from a bbolt file, replacing what is there. The store must not be open."""
-    store = StoreFolder(Path(target_dir) / "store")
-    try:
-        old = store.find_current()
-        new = build_version(store, Path(path))
-        store.finish_version(new, origin=origin)
-        if old is not None:
-            store.remove(old)
-    finally:
-        store.close()
 
 
 def build_version(store: StoreFolder, path: Path, *, on_progress: Callable[[int], None] | None = None) -> Path:
-    """Build a store version from a bbolt file, without making it current. On failure it is removed."""
+    """Build a store version from a file of either format, without making it current. On failure it is removed."""
+    if is_lmdb(path):
+        return store.link_version(path)
     with BoltReader(path) as reader:
         # Only a received file: upstream may have written to any other since it got its digest.
         if path.name.endswith(".snap.db") and has_digest(path) and not matches_digest(path):
-            raise BoltError(f"{path} is damaged: it does not match its SHA-256. {rescue_hint(store.directory)}")
+            raise BoltError(f"{path} is corrupt: it does not match its SHA-256. {rescue_hint(store.path)}")
         unknown = [name for name in reader.bucket_names() if name not in buckets.BY_NAME]
         if unknown:
-            raise BoltError(f"{path} has buckets that this version does not know: {b', '.join(unknown)!r}")
-        folder = store.begin_version()
+            raise TooNew(f"{path} has buckets that this version does not know: {b', '.join(unknown)!r}")
+        new = store.begin_version()
         try:
-            version = StoreVersion(folder, map_size=LMDB_FACTOR_MAX * path.stat().st_size)
+            version = StoreVersion(new, map_size=LMDB_FACTOR_MAX * path.stat().st_size)
             try:
                 _fill(version, reader, on_progress)
             finally:
                 version.close()
         except (lmdb.Error, OSError) as error:
             failure = explain_failure(StorageError(f"cannot take over {path}: {error}"), store.directory)
-            store.remove(folder)
+            store.remove(new)
             raise failure from error
         except BaseException:
-            store.remove(folder)
+            store.remove(new)
             raise
-    return folder
+    return new
 
 
 def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int], None] | None) -> None:
@@ -158,7 +83,7 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
                     _check_room_for_commit(version, txn)
                     writer.commit()
                     # With few addresses, the map is smaller than was asked for.
-                    if size := version.find_larger_map((version.path / "data.mdb").stat().st_size):
+                    if size := version.find_larger_map(version.path.stat().st_size):
                         version.resize_map(size)
                     txn = version.env.begin(write=True)
                     writer = BackendWriter(version, txn)

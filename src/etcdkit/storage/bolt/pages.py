@@ -52,6 +52,10 @@ class BoltError(StorageError):
     """A bbolt file is damaged, or the file is not a bbolt file."""
 
 
+class NotBolt(BoltError):
+    """The file has no meta page of bbolt."""
+
+
 class Meta:
     """The content of a meta page."""
 

@@ -29,6 +29,7 @@ from etcdkit.storage.bolt.pages import (
     PAGE_HEADER,
     BoltError,
     Meta,
+    NotBolt,
     decode_meta,
 )
 
@@ -85,6 +86,14 @@ class BoltReader:
                 continue
             previous = self._check_order(place, items, previous)
             yield items
+
+    def find_last(self, bucket: bytes) -> Item | None:
+        """Return the last item of a bucket."""
+        if value := self._roots.get(bucket):
+            for place, page in self._leaves(BUCKET_HEADER.unpack_from(value)[0], value, is_backward=True):
+                if elements := self._elements(place, page, no_buckets=True):
+                    return elements[-1][1:]
+        return None
 
     def size_bytes(self) -> int:
         """Return the size of the database according to its meta page."""
@@ -145,7 +154,7 @@ class BoltReader:
                 found.append(second)
                 break
         if not found:
-            raise BoltError(f"{self._path} is not a bbolt file: it has no valid meta page")
+            raise NotBolt(f"{self._path} is not a bbolt file: it has no valid meta page")
         meta = max(found, key=lambda candidate: candidate.transaction)
         if meta.high_water * meta.page_bytes > self._size:
             raise BoltError(
@@ -167,7 +176,7 @@ class BoltReader:
                 roots[name] = value
         return roots
 
-    def _leaves(self, root: int, bucket: bytes) -> Iterator[tuple[str, bytes]]:
+    def _leaves(self, root: int, bucket: bytes, *, is_backward: bool = False) -> Iterator[tuple[str, bytes]]:
         """Yield (name for errors, page) of all leaves below a root page, or the inline page of `bucket`."""
         if root == 0:
             if len(bucket) < BUCKET_HEADER.size + HEADER_BYTES:
@@ -184,7 +193,7 @@ class BoltReader:
                 yield f"page {number}", page
             elif flags == BRANCH and depth < DEPTH_MAX:
                 children = self._children(number, page, count)
-                waiting += [(child, depth + 1) for child in reversed(children)]
+                waiting += [(child, depth + 1) for child in (children if is_backward else reversed(children))]
             else:
                 raise BoltError(f"{self._path}: page {number} at depth {depth} has flags {flags:#x}")
 

@@ -21,7 +21,7 @@ FIRST_SEGMENT: Final = SegmentName(0, 0)
 SPARE_NAMES: Final = ("0.tmp", "1.tmp")
 # The head of a log is shorter than this. With the first entry, which adds a member, it is longer.
 HEAD_BYTES_MAX: Final = 128
-# Ties the log to its store: see embed/replaced_store.py.
+# Ties the log to its store: see server/datadir/store_id.py.
 MARK_NAME: Final = "store-id"
 
 
@@ -43,6 +43,9 @@ def create_directory(directory: str, head: bytes, segment_bytes: int) -> int:
             files.remove_if_exists(os.path.join(directory, name))
         for broken in Path(directory).glob("*.wal.broken"):
             broken.rename(Path(temporary, broken.name))
+        if not os.path.ismount(directory):
+            with suppress(OSError):
+                os.rmdir(os.path.join(directory, "lost+found"))
         files.sync_directory(temporary)
         # rename replaces an empty directory and refuses one that is not empty.
         os.rename(temporary, directory)

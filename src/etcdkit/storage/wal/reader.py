@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
-from etcdkit.base.invariant import LogRefused, StorageError
+from etcdkit.base.invariant import LogRefused, StorageError, TooNew
 from etcdkit.storage.wal import files
 from etcdkit.storage.wal.names import SegmentName, check_sequence, list_segments, select_segments
 from etcdkit.storage.wal.record import (
@@ -93,8 +93,12 @@ def replay_segments(start: WalSnapshot, segments: Iterable[SegmentBytes], count:
 
 def read_contents(directory: str, start: WalSnapshot) -> WalContents:
     """Return the contents of a log after `start`, without locking or repairing anything: for tools and tests."""
+    return read_unlocked(directory, start).contents
+
+
+def read_unlocked(directory: str, start: WalSnapshot) -> Log:
     names = select_segments(directory, list_segments(directory), start.index)
-    return replay_segments(start, _load(directory, names), len(names)).contents
+    return replay_segments(start, _load(directory, names), len(names))
 
 
 def valid_snapshot_entries(directory: str) -> list[WalSnapshot]:
@@ -137,7 +141,7 @@ def _refuse_record(segment: Segment, payload: bytes, fault: MalformedRecord) -> 
         with suppress(MalformedRecord):
             decode(payload)
             return segment.error(segment.end, str(fault))
-    return StorageError(
+    return TooNew(
         f"wal: {segment.name} has a record of an unknown form at offset {segment.end} ({fault}). Its checksum is "
         "right, so a newer etcd has probably written it: start that version on this directory"
     )

@@ -125,13 +125,17 @@ class Wal:
         segment_bytes: int = SEGMENT_BYTES,
         unsafe_no_fsync: bool = False,
         clock: Callable[[], float] = time.perf_counter,
+        as_read: reader.Log | None = None,
     ) -> tuple[Wal, WalContents]:
-        """Lock the log, read the contents after `start`, repair a torn tail, and prepare to append."""
+        """Lock the log, read the contents after `start`, repair a torn tail, and prepare to append.
+
+        `as_read` spares the reading. The caller must know that the files have not changed since.
+        """
         directory = os.path.abspath(directory)
         segments = _lock_segments(directory, select_segments(directory, list_segments(directory), start.index))
         try:
             opened = [reader.OpenFile(_path(directory, s.name), s.name.sequence, s.fd) for s in segments]
-            log = reader.read_log(start, opened)
+            log = reader.read_log(start, opened) if as_read is None else as_read
             if log.is_torn:
                 reader.repair(opened[-1].path, opened[-1].fd, log.end)
             for leftover in SPARE_NAMES:

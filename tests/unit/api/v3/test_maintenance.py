@@ -29,7 +29,6 @@ from etcdkit.pb.rpc_pb2 import (
     StatusRequest,
     StatusResponse,
 )
-from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.storage.backend.store_version import READERS_MAX
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
@@ -227,7 +226,7 @@ def test_a_download_whose_client_has_gone_is_given_up_and_leaves_no_file(tmp_pat
             await until(lambda: not api.server.tasks._tasks)
 
             assert len(call.written) <= QUEUED_BLOBS and call.status is None
-            assert os.listdir(config_of(api.server).member_path / "snap") == [SNAP_MARK]
+            assert sorted(os.listdir(config_of(api.server).member_path / "snap")) == ["db", "db-lock"]
 
     run(scenario())
 

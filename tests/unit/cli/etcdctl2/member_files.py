@@ -9,6 +9,7 @@ from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardStat
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.bolt.writer import BoltWriter
+from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 
@@ -41,8 +42,9 @@ def write_member(data_dir: Path) -> None:
     Snapshotter(str(snap)).save(SNAPSHOT)
     with (snap / "db").open("wb") as file:
         writer = BoltWriter(file)
-        for name in (b"key", b"members"):
-            writer.add_bucket(name, [[(b"k", b"v")]])
+        writer.add_bucket(b"key", [[(encode_revision(2, 0), b"\n\x01k")]])
+        writer.add_bucket(b"members", [[(b"1f", b"{}")]])
+        writer.add_bucket(b"meta", [[(b"consistent_index", (6).to_bytes(8))]])
         writer.finish()
     wal = Wal.create(str(data_dir / "member/wal"), METADATA.SerializeToString())
     wal.persist(wal.encode([Entry(1, 1), Entry(1, 2)], HardState(1, 1, 2)))

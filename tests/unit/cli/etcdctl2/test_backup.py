@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.cli.etcdctl2.backup import Places, copy_member
+from etcdkit.cli.etcdctl2.backup import copy_member
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.schema.revisions import encode_revision
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot
 from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
@@ -21,14 +23,14 @@ from tests.unit.cli.etcdctl2.member_files import METADATA, SNAPSHOT, V3_PUT, wri
 MEMBERSHIP = ["ignoring member attribute update on /0/members/1f/attributes", "ignoring EntryConfChange raft entry"]
 
 
-def copy(tmp_path: Path, *, with_v3: bool) -> tuple[Places, list[str]]:
+def copy(tmp_path: Path, *, with_v3: bool) -> tuple[DataDir, list[str]]:
     """Return the copy of a new member, and what was left out."""
     write_member(tmp_path / "data")
-    target = Places(str(tmp_path / "copy"), "")
+    target = DataDir.from_flags(str(tmp_path / "copy"), "")
     Path(target.snap).mkdir(parents=True)
     ignored: list[str] = []
     copy_member(
-        Places(str(tmp_path / "data"), ""),
+        DataDir.from_flags(str(tmp_path / "data"), ""),
         target,
         with_v3=with_v3,
         on_ignored=lambda entry: ignored.append(f"{entry.reason} {entry.path}".rstrip()),
@@ -63,7 +65,13 @@ def test_every_entry_keeps_its_place_and_is_committed(tmp_path: Path, with_v3: b
 
 def test_the_keys_of_api_3_come_along_when_asked_for_but_no_members(tmp_path: Path) -> None:
     target, _ = copy(tmp_path, with_v3=True)
-    assert items(target.db) == {b"cluster": [], b"key": [b"k"], b"members": [], b"members_removed": []}
+    assert items(target.db) == {
+        b"cluster": [],
+        b"key": [encode_revision(2, 0)],
+        b"meta": [b"consistent_index"],
+        b"members": [],
+        b"members_removed": [],
+    }
 
 
 def test_a_copy_without_them_has_applied_everything(tmp_path: Path) -> None:
@@ -73,7 +81,7 @@ def test_a_copy_without_them_has_applied_everything(tmp_path: Path) -> None:
 
 def test_a_copy_without_room_leaves_no_file(tmp_path: Path) -> None:
     write_member(tmp_path / "data")
-    source, target = Places(str(tmp_path / "data"), ""), Places(str(tmp_path / "copy"), "")
+    source, target = DataDir.from_flags(str(tmp_path / "data"), ""), DataDir.from_flags(str(tmp_path / "copy"), "")
     Path(target.snap).mkdir(parents=True)
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     with pytest.raises(StorageError, match="(?i)file too large"):

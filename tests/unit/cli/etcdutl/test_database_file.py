@@ -21,9 +21,10 @@ def test_any_other_file_is_fine(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("state", ["does not exist", "is out of date"])
-def test_the_db_beside_our_store(state: str, tmp_path: Path) -> None:
-    for folder in ("snap", "store"):
+def test_the_db_beside_the_store_of_an_earlier_release(state: str, tmp_path: Path) -> None:
+    for folder in ("snap", "store/00000001"):
         (tmp_path / "member" / folder).mkdir(parents=True)
+    (tmp_path / "member/store/00000001/data.mdb").touch()
     db = tmp_path / "member/snap/db"
     if state == "is out of date":
         db.touch()

@@ -89,7 +89,7 @@ def test_a_founding_that_was_cut_off_before_its_first_entries_keeps_its_id(tmp_p
             member.kill()
 
     folder, first = run()
-    for name in ("wal", "snap", "store"):
+    for name in ("wal", "snap"):
         shutil.rmtree(folder / name)
     ids = etcdserver_pb2.Metadata(NodeID=first.member_id, ClusterID=first.cluster_id)
     Wal.create(str(folder / "wal"), ids.SerializeToString()).close()

@@ -16,7 +16,9 @@ from etcdkit.base.log import silent_logger
 from etcdkit.embed.discovery.identity import decide_identity
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import DiscoveryFailed, StartError
-from etcdkit.server.bootstrap.recover import Folders, Identity, recover
+from etcdkit.server.bootstrap.recover import Identity, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from tests.unit.server.web import Page, serving_pages
 
 OWN = "http://127.0.0.1:1"
@@ -149,8 +151,8 @@ def test_a_full_cluster(tmp_path: Path) -> None:
 def test_a_log_says_who_its_member_is(tmp_path: Path) -> None:
     """Nobody is asked, and flags that would be refused are not looked at."""
     config = make_config(tmp_path)
-    folders = Folders(member=config.member_path, wal=config.wal_path)
-    recover(folders, decide(config)).wal.close()
+    folders = DataDir(config.data_path, config.wal_path)
+    recover(plan_start(folders), decide(config)).wal.close()
 
     for settings in (
         {"initial_cluster": "nonsense"},

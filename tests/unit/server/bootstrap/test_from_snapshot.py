@@ -14,15 +14,16 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ConfState, HardState
 from etcdkit.server.bootstrap.from_snapshot import ArchiveRefused, check_digest, restore
 from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
-from etcdkit.server.bootstrap.recover import Folders, Identity, check_backend, recover
+from etcdkit.server.bootstrap.recover import Identity, check_backend, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.bolt.import_bolt import open_or_import
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta, records
 from tests.unit.cli.etcdutl.member_files import write_member
-from tests.unit.storage.stored import newest_snapshot
+from tests.unit.storage.stored import newest_snapshot, open_or_import
 
 URLS = {"b": ("http://b:1",), "a": ("http://a:1", "http://a:2"), "c": ("http://c:1",)}
 
@@ -62,9 +63,9 @@ def test_a_member_of_ours_starts_from_it(tmp_path: Path) -> None:
     write_snapshot(tmp_path / "saved")
     run(tmp_path)
 
-    folders = Folders(member=tmp_path / "data/member", wal=tmp_path / "data/member/wal")
+    folders = DataDir(tmp_path / "data", tmp_path / "data/member/wal")
     identity = Identity(name="a", initial_advertise_peer_urls=URLS["a"], initial_cluster_token="ignored")
-    recovered = recover(folders, identity)
+    recovered = recover(plan_start(folders), identity)
     backend = open_or_import(folders.member)
     plan = new_cluster()
     try:

@@ -4,12 +4,12 @@ import shutil
 
 import pytest
 
-from etcdkit.base.invariant import LogRefused, StorageError
+from etcdkit.base.invariant import StorageError
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.pb import membership_pb2, rpc_pb2
 from etcdkit.server.bootstrap.from_snapshot import restore
 from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.request import proposal as kinds
@@ -60,7 +60,7 @@ def snap_files(folder):
 
 
 def read_files(folder):
-    paths = [path for pattern in ("*.wal", "*.snap", "data.mdb") for path in folder.rglob(pattern)]
+    paths = [path for pattern in ("*.wal", "*.snap", "db") for path in folder.rglob(pattern)]
     return {path: path.read_bytes()[:100_000] for path in paths}
 
 
@@ -98,7 +98,7 @@ def test_a_downgrade_holds_if_the_member_died_before_its_snapshot(tmp_path):
 
 def test_the_version_in_the_log_counts_before_that_of_the_store(tmp_path):
     start(tmp_path, behave_as="3.7")
-    shutil.rmtree(tmp_path / "data/member/store")
+    (tmp_path / "data/member/snap/db").unlink()
 
     assert start(tmp_path) == ("3.7", "3.7.0", b"3.7.0")
 
@@ -190,7 +190,7 @@ def test_a_restore_keeps_its_version_unless_another_is_given(tmp_path, is_from_d
     start(tmp_path, put, behave_as="3.7")
     source = tmp_path / "data"
     if is_from_directory:
-        shutil.rmtree(source / "member/store")
+        (source / "member/snap/db").unlink()
     else:
         export_data_dir(DataDir(source), tmp_path / "go")
         source = tmp_path / "go/member/snap/db"
@@ -243,7 +243,7 @@ def test_without_a_snap_file_a_store_ahead_of_the_log_is_refused(tmp_path):
     for path in snap_files(tmp_path):
         path.unlink()
 
-    with pytest.raises(LogRefused, match="but the log ends at"):
+    with pytest.raises(StorageError, match="but the log ends at"):
         start(tmp_path)
 
 
@@ -277,13 +277,12 @@ def test_the_storage_version_that_a_release_has_left_does_not_count(tmp_path):
 def test_a_rescue_keeps_v2_keys_from_a_snap_file_that_is_newer_than_the_store(tmp_path):
     member = tmp_path / "data/member"
     start(tmp_path, put, behave_as="3.6")
-    shutil.copytree(member / "store", tmp_path / "old")
+    shutil.copy(member / "snap/db", tmp_path / "old")
     start(tmp_path, lower_to("3.5"))
     start(tmp_path, v2("PUT", "/1/a"))
     start(tmp_path, snapshot_count=1)
-    for name in ("store", "wal"):
-        shutil.rmtree(member / name)
-    (tmp_path / "old").rename(member / "store")
+    shutil.rmtree(member / "wal")
+    (tmp_path / "old").rename(member / "snap/db")
 
     with rescue(DataDir(tmp_path / "data"), tmp_path / "scratch") as rescued:
         assert (rescued.version, rescued.v2store.find_value("/1/a")) == ("3.5.0", "v")

@@ -13,7 +13,9 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
-from etcdkit.server.bootstrap.recover import Folders, Recovered, check_backend, commit_applied, force, recover
+from etcdkit.server.bootstrap.recover import Recovered, check_backend, commit_applied, force, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member as ClusterMember
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
@@ -23,8 +25,8 @@ from tests.unit.server.member_on_disk import IDENTITY, open_member
 MEMBER_ID = compute_member_id(IDENTITY.initial_advertise_peer_urls, IDENTITY.initial_cluster_token)
 
 
-def folders_in(directory: Path) -> Folders:
-    return Folders(member=directory / "member", wal=directory / "member" / "wal")
+def folders_in(directory: Path) -> DataDir:
+    return DataDir(directory, directory / "member" / "wal")
 
 
 def create_log(directory: Path, *, cluster_id: int | None = None) -> Wal:
@@ -36,7 +38,7 @@ def create_log(directory: Path, *, cluster_id: int | None = None) -> Wal:
 
 
 def recover_and_close(directory: Path) -> Recovered:
-    recovered = recover(folders_in(directory), IDENTITY)
+    recovered = recover(plan_start(folders_in(directory)), IDENTITY)
     recovered.wal.close()
     return recovered
 
@@ -78,13 +80,13 @@ def test_a_member_that_has_joined_and_heard_nothing_yet_waits_on(tmp_path: Path)
         member_id=5, cluster_id=7, members=(ClusterMember(id=5, peer_urls=()),), remotes=()
     )
     identity = dataclasses.replace(IDENTITY, existing_cluster=existing_cluster, is_new_cluster=False)
-    new = recover(folders_in(tmp_path), identity)
+    new = recover(plan_start(folders_in(tmp_path)), identity)
     new.wal.close()
     assert (new.is_new, new.members, new.is_alone) == (True, existing_cluster.members, False)
 
     # Whatever the flags say by now.
     for again in (IDENTITY, dataclasses.replace(IDENTITY, is_new_cluster=False)):
-        recovered = recover(folders_in(tmp_path), again)
+        recovered = recover(plan_start(folders_in(tmp_path)), again)
         recovered.wal.close()
         assert (recovered.member_id, recovered.cluster_id, recovered.is_new) == (5, 7, False)
         assert (recovered.entries, recovered.hard_state, recovered.is_alone) == ([], HardState(), False)
@@ -93,7 +95,7 @@ def test_a_member_that_has_joined_and_heard_nothing_yet_waits_on(tmp_path: Path)
 def test_a_founder_that_lost_its_data_and_joined_again_does_not_found(tmp_path: Path) -> None:
     create_log(tmp_path).close()
 
-    recovered = recover(folders_in(tmp_path), dataclasses.replace(IDENTITY, is_new_cluster=False))
+    recovered = recover(plan_start(folders_in(tmp_path)), dataclasses.replace(IDENTITY, is_new_cluster=False))
     recovered.wal.close()
 
     assert recovered.entries == []
@@ -116,24 +118,24 @@ def test_a_founding_of_three_that_was_cut_off_is_begun_again(tmp_path: Path, ent
     wal.close()
 
     for _ in range(2):
-        recovered = recover(folders, IDENTITY_OF_THREE)
+        recovered = recover(plan_start(folders), IDENTITY_OF_THREE)
         recovered.wal.close()
         assert (recovered.entries, recovered.hard_state) == (new_cluster.entries(), HardState(1, 0, 3))
 
 
 def test_one_of_three_is_not_alone_until_it_is_forced(tmp_path: Path) -> None:
     folders = folders_in(tmp_path)
-    new = recover(folders, IDENTITY_OF_THREE)
+    new = recover(plan_start(folders), IDENTITY_OF_THREE)
     new.wal.close()
     assert (new.is_alone, [member.name for member in new.members]) == (
         False,
         [member.name for member in IDENTITY_OF_THREE.new_cluster().members],
     )
 
-    forced = recover(folders, IDENTITY_OF_THREE)
+    forced = recover(plan_start(folders), IDENTITY_OF_THREE)
     force(forced)
     forced.wal.close()
-    again = recover(folders, IDENTITY_OF_THREE)
+    again = recover(plan_start(folders), IDENTITY_OF_THREE)
     again.wal.close()
 
     assert (forced.is_alone, forced.is_forced, len(forced.entries)) == (True, True, 5)
@@ -143,7 +145,7 @@ def test_one_of_three_is_not_alone_until_it_is_forced(tmp_path: Path) -> None:
 def test_to_force_is_nothing_to_a_member_that_is_alone(tmp_path: Path) -> None:
     new = recover_and_close(tmp_path)
 
-    forced = recover(folders_in(tmp_path), IDENTITY)
+    forced = recover(plan_start(folders_in(tmp_path)), IDENTITY)
     force(forced)
     forced.wal.close()
 
@@ -164,13 +166,13 @@ def test_a_store_that_is_ahead_of_the_log_is_refused(tmp_path: Path) -> None:
     recover_and_close(tmp_path)
     backend = Backend.open(folders_in(tmp_path).member)
     backend.end_entry(5, 1)
-    shutil.rmtree(folders_in(tmp_path).wal)
+    backend.close()
 
-    try:
-        with pytest.raises(StorageError, match="applied index 5, but the log ends at index 1"):
-            check_backend(recover_and_close(tmp_path), backend)
-    finally:
-        backend.close()
+    with pytest.raises(StorageError, match="applied index 5, but the log ends at index 1"):
+        recover_and_close(tmp_path)
+    shutil.rmtree(folders_in(tmp_path).wal)
+    with pytest.raises(StorageError, match="has no log"):
+        recover_and_close(tmp_path)
 
 
 def test_a_store_that_is_behind_the_snapshot_is_refused(tmp_path: Path) -> None:
@@ -180,7 +182,7 @@ def test_a_store_that_is_behind_the_snapshot_is_refused(tmp_path: Path) -> None:
     backend = Backend.open(folders_in(tmp_path).member)
 
     try:
-        with pytest.raises(StorageError, match="applied index 0, but the log begins after the snapshot at index 9"):
+        with pytest.raises(StorageError, match="applied index 0, but the log continues only indexes 9"):
             check_backend(recovered, backend)
     finally:
         backend.close()
@@ -195,7 +197,7 @@ def test_what_was_applied_counts_as_committed() -> None:
 def test_a_second_start_touches_nothing_of_the_member_that_runs(tmp_path: Path) -> None:
     """The files of a snapshot in the making look like what a crash leaves."""
     recover_and_close(tmp_path)
-    running = recover(folders_in(tmp_path), IDENTITY)
+    running = recover(plan_start(folders_in(tmp_path)), IDENTITY)
     in_the_making = folders_in(tmp_path).snap / "0000000000000001-0000000000000001.snap.tmp"
     in_the_making.touch()
 

@@ -11,7 +11,9 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import etcdserver_pb2, raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ConfState, Entry, HardState, Snapshot
-from etcdkit.server.bootstrap.recover import Folders, Recovered, check_backend, prepare_backend, recover
+from etcdkit.server.bootstrap.recover import Recovered, prepare_backend, recover
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
 from etcdkit.state.members import Member
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
@@ -25,26 +27,27 @@ MEMBER_ID = 0xD46C78F094AE4BDA
 CLUSTER_ID = 0xAA60E965F8E2BDA6
 
 
-def folders_in(directory: Path) -> Folders:
-    return Folders(member=directory / "data" / "member", wal=directory / "data" / "member" / "wal")
+def folders_in(directory: Path) -> DataDir:
+    return DataDir(directory / "data", directory / "data" / "member" / "wal")
 
 
-def recover_and_close(folders: Folders) -> Recovered:
-    recovered = recover(folders, IDENTITY)
+def recover_and_close(folders: DataDir) -> Recovered:
+    recovered = recover(plan_start(folders), IDENTITY)
     recovered.wal.close()
     return recovered
 
 
-def write_log(folders: Folders, entries: list[Entry], hard_state: HardState) -> None:
+def write_log(folders: DataDir, entries: list[Entry], hard_state: HardState) -> None:
     wal, _ = Wal.open(str(folders.wal), WalSnapshot())
     wal.persist(wal.encode(entries, hard_state))
     wal.close()
 
 
-def note_snapshot(folders: Folders, snapshot: Snapshot) -> None:
+def note_snapshot(folders: DataDir, snapshot: Snapshot) -> None:
     wal, _ = Wal.open(str(folders.wal), WalSnapshot())
     wal.persist(wal.encode_snapshot(WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)))
     wal.close()
+    apply_up_to(folders, snapshot.index)
 
 
 def snapshot_at(index: int) -> Snapshot:
@@ -53,7 +56,13 @@ def snapshot_at(index: int) -> Snapshot:
     return Snapshot(v2store.dump(), index, 2, ConfState([MEMBER_ID]))
 
 
-def member_with_five_entries(tmp_path: Path) -> Folders:
+def apply_up_to(folders, index):
+    backend = Backend.open(folders.member)
+    backend.end_entry(index, 2)
+    backend.close()
+
+
+def member_with_five_entries(tmp_path: Path) -> DataDir:
     folders = folders_in(tmp_path)
     recover_and_close(folders)
     write_log(folders, [Entry(2, index, data=b"x") for index in range(2, 6)], HardState(2, MEMBER_ID, 5))
@@ -69,7 +78,7 @@ def test_a_new_member_has_the_ids_that_the_real_etcd_gives_it(tmp_path: Path) ->
 
 def test_another_token_makes_another_cluster(tmp_path: Path) -> None:
     other = dataclasses.replace(IDENTITY, initial_cluster_token="other")
-    recovered = recover(folders_in(tmp_path), other)
+    recovered = recover(plan_start(folders_in(tmp_path)), other)
     recovered.wal.close()
 
     assert recovered.member_id != MEMBER_ID and recovered.cluster_id != CLUSTER_ID
@@ -101,7 +110,7 @@ def test_what_a_restart_finds_is_what_the_new_member_was_given(tmp_path: Path) -
 def test_a_restart_believes_the_log_and_not_the_flags(tmp_path: Path) -> None:
     recover_and_close(folders_in(tmp_path))
     renamed = dataclasses.replace(IDENTITY, name="other", initial_advertise_peer_urls=("http://other:1",))
-    recovered = recover(folders_in(tmp_path), renamed)
+    recovered = recover(plan_start(folders_in(tmp_path)), renamed)
     recovered.wal.close()
 
     assert (recovered.member_id, recovered.cluster_id) == (MEMBER_ID, CLUSTER_ID)
@@ -116,7 +125,7 @@ def test_folders_are_for_the_owners_eyes_only(tmp_path: Path) -> None:
 
 
 def test_the_log_may_live_elsewhere(tmp_path: Path) -> None:
-    folders = Folders(member=tmp_path / "data" / "member", wal=tmp_path / "fast" / "wal")
+    folders = DataDir(tmp_path / "data", tmp_path / "fast" / "wal")
     folders.wal.parent.mkdir()
     recover_and_close(folders)
 
@@ -126,10 +135,10 @@ def test_the_log_may_live_elsewhere(tmp_path: Path) -> None:
 
 def test_a_member_lives_in_its_folders_once(tmp_path: Path) -> None:
     folders = folders_in(tmp_path)
-    recovered = recover(folders, IDENTITY)
+    recovered = recover(plan_start(folders), IDENTITY)
     try:
         with pytest.raises(StorageError):
-            recover(folders, IDENTITY)
+            recover(plan_start(folders), IDENTITY)
     finally:
         recovered.wal.close()
 
@@ -179,7 +188,7 @@ def test_a_log_without_its_beginning_is_refused(tmp_path: Path) -> None:
     segment.rename(folders.wal / "0000000000000001-0000000000000009.wal")
 
     with pytest.raises(StorageError):
-        recover(folders, IDENTITY)
+        recover(plan_start(folders), IDENTITY)
 
 
 def test_a_store_that_is_older_than_the_snapshot_is_refused(tmp_path: Path) -> None:
@@ -187,16 +196,12 @@ def test_a_store_that_is_older_than_the_snapshot_is_refused(tmp_path: Path) -> N
     folders = member_with_five_entries(tmp_path)
     Snapshotter(str(folders.snap)).save(snapshot_at(4))
     note_snapshot(folders, snapshot_at(4))
-    recovered = recover_and_close(folders)
-    backend = Backend.open(folders.member)
-    try:
-        backend.end_entry(3, 2)
-        with pytest.raises(StorageError, match="applied index 3, but .* index 4"):
-            check_backend(recovered, backend)
-        backend.end_entry(4, 2)
-        check_backend(recovered, backend)
-    finally:
-        backend.close()
+    folders.db.unlink()
+    apply_up_to(folders, 3)
+    with pytest.raises(StorageError, match="applied index 3, but .* index 4"):
+        recover_and_close(folders)
+    apply_up_to(folders, 4)
+    assert recover_and_close(folders).snapshot.index == 4
 
 
 def test_every_store_counts_auth_revisions_from_one(tmp_path: Path) -> None:

@@ -10,11 +10,11 @@ from etcdkit.server.bootstrap.new_cluster import plan_new_cluster
 from etcdkit.server.bootstrap.revision_bump import RaisedSource, find_newest_revision
 from etcdkit.state.mvcc.key_value import encode_key_value
 from etcdkit.state.mvcc.store import Store
-from etcdkit.storage.bolt.import_bolt import open_or_import
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
+from tests.unit.storage.stored import open_or_import
 
 RECORDS = [(encode_revision(number, 0), encode_key_value(b"k", 2, number, number - 1, b"v", 0)) for number in (2, 3, 4)]
 

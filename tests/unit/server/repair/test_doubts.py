@@ -1,7 +1,6 @@
 """Files that are whole, or nearly so, and yet do not prove that nothing is missing."""
 
 import json
-import shutil
 from contextlib import closing
 
 import pytest
@@ -9,9 +8,9 @@ import pytest
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.pb import auth_pb2, etcdserver_pb2, rpc_pb2
 from etcdkit.pb.raft_values import HardState
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.repair.log_replay import OfflineApplier
-from etcdkit.server.repair.log_snapshot import find_snapshot
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
@@ -70,7 +69,7 @@ def test_only_the_store_knows_whether_a_second_learner_was_accepted(accepted_ids
     assert list(root["Children"]["1"]["Children"]["queue"]["Children"]) == [item]
     assert "--max-learners" not in capfd.readouterr().err
 
-    shutil.rmtree(tmp_path / "data/member/store")
+    (tmp_path / "data/member/snap/db").unlink()
     assert "--max-learners" in look(tmp_path / "data").uncertain[0]
     assert run([*backup, f"--backup-dir={tmp_path / 'second'}"]) == 0
     assert "--max-learners" in capfd.readouterr().err
@@ -91,7 +90,7 @@ def test_a_damaged_role_is_taken_from_the_log(name, tmp_path):
     write_member(tmp_path, [add_member(1, 1), entry(2, auth_role_add=rpc_pb2.AuthRoleAddRequest(name=name))])
     assert look(tmp_path).notes == ["the database is whole, up to raft index 2"]
     stored = auth_pb2.Role(name=name).SerializeToString()
-    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path = tmp_path / "member/snap/db"
     path.write_bytes(path.read_bytes().replace(stored, b"\xff" + stored[1:]))
     with rescue(DataDir(tmp_path), tmp_path / "scratch") as rescued:
         assert list(rescued.database.iterate(b"authRoles")) == [[(name, stored)]]

@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.export_data_dir import export_data_dir
 from etcdkit.state.alarm import NOSPACE, AlarmStore
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.wal import WalSnapshot, read_contents
 from tests.unit.cli.etcdutl.member_files import write_member
@@ -27,8 +28,9 @@ def test_keys_alarms_and_log_are_there(tmp_path: Path) -> None:
     export_data_dir(source, tmp_path / "new")
 
     target = DataDir(tmp_path / "new")
-    assert not target.has_store
-    with source.open_database() as ours, BoltReader(target.db) as theirs:
+    with pytest.raises(StorageError, match="upstream starts on this directory as it is"):
+        export_data_dir(target, tmp_path / "again")
+    with StoreReader(source.db) as ours, BoltReader(target.db) as theirs:
         for bucket in ours.bucket_names():
             assert list(theirs.iterate(bucket)) == list(ours.iterate(bucket))
         assert list(theirs.iterate(b"alarm"))
@@ -37,7 +39,7 @@ def test_keys_alarms_and_log_are_there(tmp_path: Path) -> None:
 
 
 def test_what_is_refused_leaves_nothing(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match="has no member/store: Go's etcd starts on it as it is"):
+    with pytest.raises(StorageError, match="has no member/snap/db"):
         export_data_dir(DataDir(tmp_path / "data"), tmp_path / "new")
     source = DataDir(tmp_path / "data")
     write_member(source.path)
@@ -49,6 +51,6 @@ def test_what_is_refused_leaves_nothing(tmp_path: Path) -> None:
         export_data_dir(source, tmp_path / "new")
     backend.end_entry(99, 1)
     backend.close()
-    with pytest.raises(StorageError, match="the store is at index 99, but the log ends at index 4"):
+    with pytest.raises(StorageError, match="the store has applied index 99, but the log ends at index 4"):
         export_data_dir(source, tmp_path / "new")
     assert not (tmp_path / "new").exists()

@@ -7,12 +7,13 @@ import pytest
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState, HardState, Snapshot
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import checksum_of
+from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot
 from tests.unit.server.repair.test_log_replay import entry, v2
@@ -48,7 +49,7 @@ def write_member(data_dir, *special, unstored=(), open_store=Backend.open):
         replay = OfflineApplier(backend)
         for each in entries:
             replay.apply(each)
-    with DataDir(data_dir).open_database() as reader:
+    with StoreReader(DataDir(data_dir).db) as reader:
         return records_of(reader)
 
 
@@ -57,7 +58,7 @@ def records_of(reader):
 
 
 def zero_page(data_dir, index):
-    [path] = data_dir.glob("member/store/*/data.mdb")
+    path = data_dir / "member/snap/db"
     data = path.read_bytes()
     pages = [data[at : at + 4096] for at in range(0, len(data), 4096)]
     path.write_bytes(b"".join(bytes(4096) if b"<%d>" % index * 100 in page else page for page in pages))
@@ -126,7 +127,7 @@ def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_p
         failed_swap(20),
         open_store=open_without_checksums,
     )
-    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path = tmp_path / "member/snap/db"
     path.write_bytes(path.read_bytes().replace(b"<%d><" % index, b"<%d>!" % index))
     _, rescued = look(tmp_path)
     named = "the value of 'key10' at revision 50 is damaged, or its key is: no request in the log wrote it"
@@ -137,7 +138,7 @@ def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_p
 @pytest.mark.parametrize("index", [5, MIDDLE])
 def test_a_record_that_fails_its_checksum_is_named_or_made_again(index, tmp_path):
     records = write_member(tmp_path)
-    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path = tmp_path / "member/snap/db"
     change_in_place(path, b"<%d><" % index, b"<%d>!" % index)
     found, rescued = look(tmp_path)
     assert found == {key: value for key, value in records.items() if index == MIDDLE or b"<5>" not in value}
@@ -147,7 +148,7 @@ def test_a_record_that_fails_its_checksum_is_named_or_made_again(index, tmp_path
 
 def test_a_damaged_checksum_costs_no_record(tmp_path):
     records = write_member(tmp_path)
-    [path] = tmp_path.glob("member/store/*/data.mdb")
+    path = tmp_path / "member/snap/db"
     change_in_place(path, checksum_of(*min(records.items())), b"1234")
     found, rescued = look(tmp_path)
     assert found == records and not rescued.missing

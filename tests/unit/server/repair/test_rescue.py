@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.backend import Backend
 from tests.unit.cli.etcdutl.member_files import write_member
@@ -29,11 +29,9 @@ def test_a_whole_member_is_read_as_it_is(tmp_path: Path) -> None:
     assert look(tmp_path / "data") == (3, True, ["the database is whole, up to raft index 3"], [])
 
 
-@pytest.mark.parametrize("part", ["store", "store/current"])
-def test_the_log_replaces_the_store(part: str, tmp_path: Path) -> None:
+def test_the_log_replaces_the_store(tmp_path: Path) -> None:
     write_member(tmp_path / "data", with_v2=True)
-    lost = tmp_path / "data/member" / part
-    shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
+    (tmp_path / "data/member/snap/db").unlink()
     count, has_v2, _, missing = look(tmp_path / "data")
     assert (count, has_v2, missing) == (3, True, [])
 
@@ -52,9 +50,9 @@ def test_a_lost_log_is_named(tmp_path: Path) -> None:
 
 def test_a_folder_with_the_name_of_the_scratch_is_neither_used_nor_removed(tmp_path: Path) -> None:
     write_member(tmp_path / "data")
-    shutil.move(tmp_path / "data/member/store", tmp_path / "scratch/store")
+    shutil.move(tmp_path / "data/member/snap", tmp_path / "scratch/snap")
     assert look(tmp_path / "data")[0] == 3
-    assert (tmp_path / "scratch/store/current").exists()
+    assert (tmp_path / "scratch/snap/db").exists()
 
 
 def test_refusals(tmp_path: Path) -> None:

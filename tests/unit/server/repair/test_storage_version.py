@@ -9,11 +9,12 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.storage_version import MigrationRefused, Version, detect_version, migrate, read_meta
+from etcdkit.server.datadir.inspect import inspect
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.repair.storage_version import MigrationRefused, Version, detect_version, migrate
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter
-from etcdkit.storage.schema import meta
+from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.wal import Wal
 
 APPLIED = [(meta.CONSISTENT_INDEX, meta.encode_u64(5)), (meta.TERM, meta.encode_u64(2))]
@@ -38,7 +39,8 @@ def write_member(folder: Path, *, with_store: bool, request: raft_internal_pb2.I
             writer.finish()
     wal = Wal.create(str(data_dir.wal), b"")
     entries = [Entry(1, 1, ENTRY_CONF_CHANGE, b"\x08\x01"), Entry(1, 2, data=request.SerializeToString())]
-    wal.persist(wal.encode(entries, HardState(1, 1, 2)))
+    entries += [Entry(2, index) for index in (3, 4, 5)]
+    wal.persist(wal.encode(entries, HardState(2, 1, 5)))
     wal.close()
     return data_dir
 
@@ -84,3 +86,7 @@ def test_a_member_in_use_and_one_of_3_4_are_refused(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="in use"):
         run(data_dir, 6)
     backend.close()
+
+
+def read_meta(data_dir):
+    return inspect(data_dir).database.cluster_records[buckets.META]

@@ -8,7 +8,7 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.repair.v2_content import V2Content, find_v2_content
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2

@@ -11,7 +11,6 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.server.consensus.effects import Write
-from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.snapshot import install
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
@@ -40,7 +39,7 @@ def read(store: Store, key: bytes) -> list[bytes]:
 
 
 def store_versions(member: MemberOnDisk) -> int:
-    return len([path for path in (member.folders.member / "store").iterdir() if path.is_dir()])
+    return len([path for path in member.folders.snap.glob("db*") if not path.name.endswith("-lock")])
 
 
 def test_the_order_of_steps(tmp_path: Path) -> None:
@@ -331,4 +330,4 @@ def test_a_start_removes_the_files_of_snapshots_that_a_crash_has_left(tmp_path):
     snap = run(start())
     for name in ("0000000000000001.snap.db", "00000000000fffff.snap.db", "tmp123", "db.tmp.4"):
         (snap / name).write_bytes(b"left")
-    assert [path.name for path in run(start()).iterdir()] == [SNAP_MARK]
+    assert sorted(path.name for path in run(start()).iterdir()) == ["db", "db-lock"]

@@ -23,11 +23,11 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
-from etcdkit.storage.bolt.import_bolt import read_consistent_index
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from tests.unit.event_loop import run, until
 from tests.unit.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
+from tests.unit.storage.stored import read_consistent_index
 
 FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=True)
 

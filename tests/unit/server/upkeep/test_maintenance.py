@@ -16,7 +16,6 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
-from etcdkit.server.repair.data_dir import SNAP_MARK
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.storage.backend import map_size
 from etcdkit.storage.backend.jobs.child_process import Child
@@ -43,7 +42,7 @@ def test_a_snapshot_is_the_whole_file_and_its_hash(tmp_path: Path) -> None:
 
             assert last.blob == hashlib.sha256(content).digest()
             assert blobs[0].remaining_bytes == len(content) - len(blobs[0].blob)
-            assert os.listdir(member.folders.snap) == [SNAP_MARK]
+            assert sorted(os.listdir(member.folders.snap)) == ["db", "db-lock"]
 
     run(scenario())
 
@@ -56,7 +55,7 @@ def test_a_snapshot_whose_child_process_dies_fails_alone(tmp_path: Path, monkeyp
             with pytest.raises(EtcdError, match="^export: "):
                 await download(maintenance)
 
-            assert os.listdir(member.folders.snap) == [SNAP_MARK]
+            assert sorted(os.listdir(member.folders.snap)) == ["db", "db-lock"]
 
     run(scenario())
 

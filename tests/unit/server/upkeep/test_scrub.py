@@ -19,7 +19,7 @@ def test_it_reports_success_until_it_finds_damage_that_nobody_reads(tmp_path):
             await until(lambda: scrub.last_success_seconds > at_start > 0)
 
             last = scrub.last_success_seconds
-            change_in_place(server.backend.version.path / "data.mdb", b"=1000", b"=9000")
+            change_in_place(server.backend.version.path, b"=1000", b"=9000")
             server.upkeep.tick(now + 3 * INTERVAL_SECONDS)
             await until(server.fatal.done)
             assert "revision 2 does not match its checksum" in str(server.fatal.result())

@@ -30,7 +30,7 @@ def test_a_store_without_room_for_its_lock_file_is_an_error_and_no_sigbus(tmp_pa
     with small_disk(tmp_path / "disk", MIB) as disk:
         backend = Backend.open(disk.path)
         backend.close()
-        (backend.version.path / "lock.mdb").unlink()
+        backend.version.path.with_name("db-lock").unlink()
         disk.leave_free(0)
         with pytest.raises(StorageError, match="No space left on device"):
             Backend.open(disk.path)
@@ -39,8 +39,8 @@ def test_a_store_without_room_for_its_lock_file_is_an_error_and_no_sigbus(tmp_pa
 def test_an_offline_defragmentation_without_room_changes_nothing(tmp_path):
     with small_disk(tmp_path / "disk", 8 * MIB) as disk:
         Backend.open(disk.path).close()
-        before = sorted(disk.path.glob("store/**/*"))
+        before = sorted(disk.path.glob("snap/*"))
         disk.leave_free(MIB // 2)
         with pytest.raises(StorageError, match="no space left on device"):
-            defragment_store(disk.path / "store", lambda size: None)
-        assert sorted(disk.path.glob("store/**/*")) == before
+            defragment_store(disk.path / "snap/db", lambda size: None)
+        assert sorted(disk.path.glob("snap/*")) == before

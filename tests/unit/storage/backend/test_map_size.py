@@ -17,7 +17,7 @@ USE_A_STORE = """
 import sys, time
 from pathlib import Path
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.bolt.import_bolt import import_bolt
+from tests.unit.storage.stored import import_bolt
 folder = Path(sys.argv[1])
 backend = Backend.open(folder, map_size=1 << 40)
 for start in (backend.start_defragment, backend.start_export):

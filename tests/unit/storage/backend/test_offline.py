@@ -9,9 +9,7 @@ import pytest
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.offline import StoreReader, StoreSize, defragment_store
-from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.schema import buckets
-from tests.unit.storage.stored import store_origin
 
 
 def fill(tmp_path: Path) -> None:
@@ -32,7 +30,7 @@ def test_free_pages_are_given_back_and_the_content_stays(tmp_path: Path) -> None
     fill(tmp_path)
     before: list[StoreSize] = []
 
-    after = defragment_store(tmp_path / "store", before.append)
+    after = defragment_store(tmp_path / "snap/db", before.append)
 
     assert after.total < before[0].total / 5
     assert before[0].used <= after.total <= before[0].total
@@ -45,21 +43,17 @@ def test_free_pages_are_given_back_and_the_content_stays(tmp_path: Path) -> None
 def test_only_the_new_generation_is_left(tmp_path: Path) -> None:
     fill(tmp_path)
 
-    defragment_store(tmp_path / "store", lambda size: None)
+    defragment_store(tmp_path / "snap/db", lambda size: None)
 
-    assert sorted(path.name for path in (tmp_path / "store").iterdir() if path.is_dir()) == ["00000002"]
-    store = StoreFolder(tmp_path / "store")
-    assert store_origin(store.directory) == "defragmentation"
-    store.close()
+    assert sorted(path.name for path in (tmp_path / "snap").iterdir()) == ["db", "db-lock"]
 
 
 def test_reading_a_store_changes_no_file_and_keeps_members_out(tmp_path: Path) -> None:
     fill(tmp_path)
-    (tmp_path / "store/00000007").mkdir()
-    (tmp_path / "store/00000007/building").touch()
+    (tmp_path / "snap/db.tmp.7").touch()
     before = {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*")}
 
-    with StoreReader(tmp_path / "store") as reader:
+    with StoreReader(tmp_path / "snap/db") as reader:
         leases = [key for items in reader.iterate(b"lease") for key, _ in items]
         with pytest.raises(StorageError, match="in use"):
             Backend.open(tmp_path)
@@ -69,12 +63,12 @@ def test_reading_a_store_changes_no_file_and_keeps_members_out(tmp_path: Path) -
 
 
 def test_a_store_in_use_and_none_at_all_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match="holds no store"):
+    with pytest.raises(StorageError, match="No such file"):
         defragment_store(tmp_path / "nothing", lambda size: None)
     fill(tmp_path)
     backend = Backend.open(tmp_path)
     with pytest.raises(StorageError, match="in use"):
-        defragment_store(tmp_path / "store", lambda size: None)
+        defragment_store(tmp_path / "snap/db", lambda size: None)
     with pytest.raises(StorageError, match="in use"):
-        StoreReader(tmp_path / "store")
+        StoreReader(tmp_path / "snap/db")
     backend.close()

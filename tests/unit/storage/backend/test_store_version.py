@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-import json
+import os
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from etcdkit.base.invariant import StorageError
+from etcdkit.base.invariant import InUse, StorageError, TooNew
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.checksums.blocks import ID_KEY
+from etcdkit.storage.backend.salvage.walk import read_notes
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.schema import buckets
-from tests.unit.storage.stored import store_origin
+from tests.unit.storage.stored import change_in_place, write_schema
 
 
 def make_store(tmp_path: Path, value: bytes) -> Path:
@@ -21,7 +24,7 @@ def make_store(tmp_path: Path, value: bytes) -> Path:
     backend.put(buckets.LEASE, b"k", value)
     backend.end_entry(1, 1)
     backend.close()
-    return tmp_path / "store"
+    return tmp_path / "snap/db"
 
 
 def value_in(tmp_path: Path) -> bytes | None:
@@ -31,98 +34,62 @@ def value_in(tmp_path: Path) -> bytes | None:
     return value
 
 
-def generations(store: Path) -> list[str]:
-    return sorted(path.name for path in store.iterdir() if path.is_dir())
-
-
-def build_next(tmp_path: Path, value: bytes) -> tuple[StoreFolder, Path]:
-    """Build a generation as a defragmentation does, up to the moment before the pointer moves."""
-    store = StoreFolder(tmp_path / "store")
-    path = store.begin_version()
-    version = StoreVersion(path)
+def build_next(tmp_path, value):
+    """Build a version as a defragmentation does, up to the moment before the rename."""
+    store = StoreFolder(tmp_path / "snap/db")
+    version = StoreVersion(store.begin_version())
     writer = BackendWriter(version, version.env.begin(write=True))
     writer.write(buckets.LEASE, [(b"k", value)])
     writer.commit()
+    return store, version
+
+
+@pytest.mark.parametrize("old", [b"old", None])
+@pytest.mark.parametrize("is_lock_renamed", [False, True])
+def test_a_crash_before_the_rename_leaves_the_old_one(tmp_path, old, is_lock_renamed):
+    if old:
+        make_store(tmp_path, old)
+    store, version = build_next(tmp_path, b"new")
     version.close()
-    return store, path
-
-
-def test_a_crash_before_the_pointer_moves_leaves_the_old_one(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"old")
-    store, _ = build_next(tmp_path, b"new")
     store.close()
+    if is_lock_renamed:
+        os.rename(f"{version.path}-lock", tmp_path / "snap/db-lock")
 
-    assert generations(directory) == ["00000001", "00000002"]
-    assert value_in(tmp_path) == b"old"
-    assert generations(directory) == ["00000001"]
-
-
-def test_a_crash_after_the_pointer_moved_leaves_the_new_one(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"old")
-    store, path = build_next(tmp_path, b"new")
-    store.finish_version(path, origin="defragmentation")
-    assert store_origin(store.directory) == "defragmentation"
-    (path / "building").touch()  # The crash came before the mark was taken away.
-    store.close()
-
-    assert value_in(tmp_path) == b"new"
-    assert generations(directory) == ["00000002"]
-    assert not (path / "building").exists()
+    assert value_in(tmp_path) == old
+    assert sorted(os.listdir(tmp_path / "snap")) == ["db", "db-lock"]
 
 
-def test_a_crash_in_the_very_first_start_begins_anew(tmp_path: Path) -> None:
-    store, _ = build_next(tmp_path, b"half")
-    store.close()
-    assert value_in(tmp_path) is None
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_the_new_version_takes_over_the_place_the_lock_and_the_id(tmp_path, is_linked):
+    db = make_store(tmp_path, b"old")
+    if is_linked:
+        db.symlink_to(db.rename(tmp_path / "elsewhere"))
+    with closing(StoreVersion(db.resolve())) as old:
+        old.write_id(b"own")
+    store, version = build_next(tmp_path, b"new")
+    with closing(store), closing(store.open_current(0)), closing(version):
+        version.write_id(b"of the leader")
+        store.finish_version(version)
+        with pytest.raises(InUse):
+            StoreFolder(db, readonly=True)
 
-
-def test_a_half_written_pointer_is_not_seen(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"old")
-    (directory / "current.tmp").write_bytes(b'{"schema": 1, "gen')
-    assert value_in(tmp_path) == b"old"
-
-
-def test_a_lost_pointer_is_refused(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"precious")
-    (directory / "current").unlink()
-    with pytest.raises(StorageError, match="pointer file 'current' is missing"):
-        Backend.open(tmp_path)
-    assert generations(directory) == ["00000001"]
-
-
-def test_a_first_start_may_crash_before_it_marks_its_folder(tmp_path: Path) -> None:
-    (tmp_path / "store" / "00000001").mkdir(parents=True)
-    assert value_in(tmp_path) is None
-
-
-def test_a_damaged_pointer_removes_nothing(tmp_path):
-    pointer = make_store(tmp_path, b"v") / "current"
-    text = pointer.read_text()
-    pointer.write_text(text.replace('"generation": 1', '"generation": 3'))
-    with pytest.raises(StorageError, match="points to version 3"):
-        Backend.open(tmp_path)
-    pointer.write_text(text)
-    assert value_in(tmp_path) == b"v"
+    assert (value_in(tmp_path), read_notes(db)[ID_KEY], db.is_symlink()) == (b"new", b"own", is_linked)
 
 
 def test_an_operators_copy_in_the_folder_stays(tmp_path):
-    directory = make_store(tmp_path, b"v")
-    copy = shutil.copytree(directory / "00000001", directory / "20250101")
-    assert value_in(tmp_path) == b"v" and (copy / "data.mdb").exists()
+    copy = shutil.copy(make_store(tmp_path, b"v"), tmp_path / "snap/db.20250101")
+    assert value_in(tmp_path) == b"v" and copy.exists()
 
 
-def test_a_newer_schema_is_refused(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"v")
-    (directory / "current").write_text(json.dumps({"schema": 3, "generation": 1, "origin": "new"}))
-    with pytest.raises(StorageError, match="schema version 3, this program knows 2"):
+def test_a_newer_schema_is_refused(tmp_path):
+    write_schema(make_store(tmp_path, b"v"), 3)
+    with pytest.raises(TooNew, match="schema version 3, this program knows 2"):
         Backend.open(tmp_path)
 
 
-@pytest.mark.parametrize("content", [b"", b"nonsense", b"[1]", b'{"schema": 1}', b'{"schema": 1, "generation": 9}'])
-def test_a_damaged_pointer_is_refused(tmp_path: Path, content: bytes) -> None:
-    directory = make_store(tmp_path, b"v")
-    (directory / "current").write_bytes(content)
-    with pytest.raises(StorageError):
+def test_corruption_does_not_turn_the_verification_off(tmp_path):
+    change_in_place(make_store(tmp_path, b"v"), b"checksums", b"checksumz")
+    with pytest.raises(StorageError, match="is corrupt"):
         Backend.open(tmp_path)
 
 
@@ -135,7 +102,6 @@ def test_a_store_opens_once(tmp_path: Path) -> None:
 
 
 def test_a_data_file_that_is_none_is_refused(tmp_path: Path) -> None:
-    directory = make_store(tmp_path, b"v")
-    (directory / "00000001" / "data.mdb").write_bytes(b"garbage" * 2000)
-    with pytest.raises(StorageError, match="is damaged: page 0 cannot be read"):
+    make_store(tmp_path, b"v").write_bytes(b"garbage" * 2000)
+    with pytest.raises(StorageError, match="is corrupt: page 0 cannot be read"):
         Backend.open(tmp_path)

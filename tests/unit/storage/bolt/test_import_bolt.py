@@ -8,13 +8,12 @@ import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend import Backend, map_size
-from etcdkit.storage.bolt.import_bolt import import_bolt, open_or_import, read_consistent_index
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.small_disk import MIB, small_disk
-from tests.unit.storage.stored import store_origin
+from tests.unit.storage.stored import import_bolt, open_or_import
 
 Content = dict[bytes, list[tuple[bytes, bytes]]]
 
@@ -45,24 +44,7 @@ def test_everything_is_taken_over(tmp_path: Path) -> None:
         assert (backend.consistent_index, backend.term) == (77, 4)
         assert backend.scan(buckets.KEY, b"", None) == content[b"key"]
         assert backend.scan(buckets.AUTH_USERS, b"", None) == content[b"authUsers"]
-        assert store_origin(tmp_path / "store") == "bbolt"
         backend.close()
-    assert read_consistent_index(tmp_path / "snap" / "db.imported") == 77
-
-
-def test_without_a_bbolt_file_a_store_is_made(tmp_path: Path) -> None:
-    backend = open_or_import(tmp_path, batch_limit=5)
-    assert store_origin(tmp_path / "store") == "new"
-    backend.close()
-
-
-def test_a_newer_bbolt_file_is_refused(tmp_path: Path) -> None:
-    write_bolt(tmp_path / "snap" / "db", content_at(5))
-    open_or_import(tmp_path).close()
-    write_bolt(tmp_path / "snap" / "db", content_at(6))
-    with pytest.raises(StorageError, match="at raft index 6, newer than our store at 5"):
-        open_or_import(tmp_path)
-    Backend.open(tmp_path).close()
 
 
 @pytest.mark.parametrize(
@@ -76,9 +58,9 @@ def test_a_newer_bbolt_file_is_refused(tmp_path: Path) -> None:
 )
 def test_what_we_cannot_keep_is_refused_and_leaves_nothing(tmp_path: Path, content: Content, text: str) -> None:
     path = write_bolt(tmp_path / "db", content)
-    with pytest.raises(BoltError, match=text):
+    with pytest.raises(StorageError, match=text):
         import_bolt(path, tmp_path)
-    assert [entry.name for entry in (tmp_path / "store").iterdir()] == ["lock"]
+    assert [entry.name for entry in (tmp_path / "snap").iterdir()] == []
 
 
 def test_a_failed_import_keeps_the_old_store(tmp_path: Path) -> None:
@@ -100,12 +82,11 @@ def test_a_failed_import_keeps_the_old_store(tmp_path: Path) -> None:
 
 def test_an_import_replaces_a_store(tmp_path: Path) -> None:
     Backend.open(tmp_path).close()
-    import_bolt(write_bolt(tmp_path / "db", content_at(9)), tmp_path, origin="snapshot")
+    import_bolt(write_bolt(tmp_path / "db", content_at(9)), tmp_path)
     backend = Backend.open(tmp_path)
     assert backend.consistent_index == 9
-    assert store_origin(tmp_path / "store") == "snapshot"
     backend.close()
-    assert [path.name for path in (tmp_path / "store").iterdir() if path.is_dir()] == ["00000002"]
+    assert not list(tmp_path.glob("snap/db.tmp*"))
 
 
 def test_the_map_grows_during_an_import_with_few_addresses(tmp_path, monkeypatch):
@@ -130,8 +111,8 @@ def test_a_take_over_without_room_leaves_nothing_and_can_be_repeated(tmp_path):
             disk.leave_free(share * path.stat().st_size)
             with pytest.raises(StorageError, match="(?i)no space left on device"):
                 import_bolt(path, disk.path)
-            assert [entry.name for entry in (disk.path / "store").iterdir()] == ["lock"]
+            assert [entry.name for entry in (disk.path / "snap").iterdir()] == []
         for _ in range(2):
             disk.leave_free(1.5 * path.stat().st_size)
             import_bolt(path, disk.path)
-            assert disk.large_files() == ["data.mdb"]
+            assert disk.large_files() == ["db"]

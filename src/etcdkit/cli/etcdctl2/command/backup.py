@@ -7,28 +7,29 @@ import os
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.lock_wait import wait_unlocked
-from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
+from etcdkit.cli.etcdctl2.backup import IgnoredEntry, copy_member, make_empty_folder
 from etcdkit.cli.etcdctl2.exits import BAD_ARGS, Failure
 from etcdkit.cli.etcdctl2.output import print_error
 from etcdkit.cli.etcdctl2.session import V2Session
+from etcdkit.server.datadir.inspect import find_store_file
+from etcdkit.server.datadir.layout import DataDir
 
 
 def run(session: V2Session) -> None:
     flags = session.flags
     with_v3 = flags.boolean("with-v3")
-    source = Places(flags.string("data-dir"), flags.string("wal-dir"))
-    target = Places(flags.string("backup-dir"), flags.string("backup-wal-dir"))
+    source = DataDir.from_flags(flags.string("data-dir"), flags.string("wal-dir"))
+    target = DataDir.from_flags(flags.string("backup-dir"), flags.string("backup-wal-dir"))
     try:
-        make_empty_folder(target.snap)
+        make_empty_folder(str(target.snap))
     except (OSError, StorageError) as error:
         raise _fatal(f"failed creating backup snapshot dir {target.snap}: {_text_of(error, 'mkdir')}") from None
     try:
         for folder in (source.snap, source.wal):
             os.listdir(folder)
         if with_v3:
-            database = source.store if source.has_store else source.db
-            lock = os.path.join(source.store, "lock") if source.has_store else source.db
-            wait_unlocked(lock, on_wait=lambda: _log(f"waiting to acquire lock on {database}"))
+            for lock in source.lock_files() if find_store_file(source) else [source.db]:
+                wait_unlocked(str(lock), on_wait=lambda: _log(f"waiting to acquire lock on {source.db}"))
         copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
     except (OSError, StorageError) as error:
         raise _fatal(_text_of(error, "open")) from None

@@ -18,8 +18,9 @@ from google.protobuf.text_encoding import CEscape
 from etcdkit.admin.errors import file_errors
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
-from etcdkit.cli.etcdctl2.backup import IgnoredEntry, Places, copy_member, make_empty_folder
+from etcdkit.cli.etcdctl2.backup import IgnoredEntry, copy_member, make_empty_folder
 from etcdkit.cli.etcdutl.session import OfflineSession
+from etcdkit.server.datadir.layout import DataDir
 
 # The lines of the source at which etcd writes these messages.
 CALLERS: Final = {
@@ -33,13 +34,13 @@ CALLERS: Final = {
 def run(session: OfflineSession) -> None:
     flags = session.flags
     with_v3 = flags.boolean("with-v3")
-    source = Places(flags.string("data-dir"), flags.string("wal-dir"))
-    target = Places(flags.string("backup-dir"), flags.string("backup-wal-dir"))
+    source = DataDir.from_flags(flags.string("data-dir"), flags.string("wal-dir"))
+    target = DataDir.from_flags(flags.string("backup-dir"), flags.string("backup-wal-dir"))
     with file_errors(flags.string("backup-dir"), "open"):
         for folder in (source.snap, source.wal):
             os.listdir(folder)
-        with source.data_dir.lock() if with_v3 else nullcontext():
-            make_empty_folder(target.snap)
+        with source.lock() if with_v3 else nullcontext():
+            make_empty_folder(str(target.snap))
             copy_member(source, target, with_v3=with_v3, on_ignored=_log_ignored)
     _log("Trimming membership information from the backend...", "membership/store.go:141")
 

@@ -1,6 +1,6 @@
 """etcdutl defrag --data-dir: frees unused space while the member is stopped. `etcdctl defrag --data-dir` uses it, too.
 
-A directory of this implementation has a store (LMDB); that of a Go member, or of a new restore, only `member/snap/db`.
+The database keeps its format and its place, so the program that wrote it can still open it.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -18,6 +19,9 @@ from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import wait_for_lock
 from etcdkit.cli.etcdutl.session import OfflineSession
+from etcdkit.server.datadir.inspect import find_store_file, inspect
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import find_database_folders, get_database
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt
@@ -33,14 +37,13 @@ def run(session: OfflineSession) -> None:
 
 def defragment(data_dir: str, lock_seconds: float = inf) -> None:
     """Defragment the database of a data directory; wait if a member has it open."""
-    member = os.path.join(data_dir, "member")
-    store = os.path.join(member, "store")
-    is_ours = os.path.exists(os.path.join(store, "current"))
-    path = store if is_ours else os.path.normpath(os.path.join(member, "snap", "db"))
-    lock = os.path.join(store, "lock") if is_ours else path
-    wait_for_lock(lock, lock_seconds, lambda: print_error(WAITING.format(path)))
-    with keeping_owner(Path(member), Path(store), Path(member, "snap")):
-        _run(path, defragment_store if is_ours else _defragment_bolt)
+    directory = DataDir(Path(data_dir))
+    for lock in directory.lock_files() if find_store_file(directory) else [directory.db]:
+        wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
+    database = get_database(inspect(directory))
+    work = _defragment_bolt if database.is_bolt else partial(defragment_store, has_checksums=database.has_checksums)
+    with keeping_owner(directory.member, *find_database_folders(directory)):
+        _run(os.path.normpath(database.path), work)
 
 
 def _defragment_bolt(path: Path, on_begin: Callable[[StoreSize], None]) -> StoreSize:

@@ -6,11 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.admin.errors import file_errors
-from etcdkit.base.invariant import LogRefused
-from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
+from etcdkit.cli.common.exits import BAD_ARGS, Exit
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.export_data_dir import export_data_dir
-from etcdkit.storage.rescue_command import rescue_command
 
 DONE: Final = (
     "Exported {source} to {target}.\n"
@@ -27,12 +25,8 @@ def run(session: OfflineSession) -> None:
     if len(session.words) != 1:
         raise Exit(BAD_ARGS, "export-data-dir requires exactly one argument, the directory to make")
     source, target = session.flags.string("data-dir"), session.words[0]
-    try:
-        with file_errors(target):
-            exported = export_data_dir(session.data_dir(), Path(target))
-    except LogRefused as error:
-        text = f"{error}. This makes a new cluster of one member from all that is left: {rescue_command(source)}"
-        raise Exit(ERROR, text) from None
+    with file_errors(target):
+        exported = export_data_dir(session.data_dir(), Path(target))
     print(DONE.format(source=source, target=target, version=exported.needed.name))
     if exported.needed != exported.of_cluster:
         print(NOT_READY.format(source=source, version=exported.of_cluster.name))

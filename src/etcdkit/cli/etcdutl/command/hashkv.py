@@ -8,7 +8,6 @@ Upstream: etcdutl/etcdutl/hashkv_command.go of 3.6, where this command is new.
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
@@ -16,11 +15,10 @@ from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.cli.common.exits import ERROR, Exit
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.database_file import check_exists, wait_closed
+from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.repair.data_dir import DataDir
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.offline_hash import hash_records
-from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 
 HEADER: Final = ("hash", "hash revision", "compact revision")
@@ -29,17 +27,17 @@ HEADER: Final = ("hash", "hash revision", "compact revision")
 def run(session: OfflineSession) -> None:
     check_format(session.format, ("simple", "json", "fields", "table"))
     wait_closed(session.words[0], session.lock_seconds)
-    lines = lines_of(hash_file(session.words[0], session.flags.integer("rev")), session.format, session.behavior)
+    found = hash_file(session.words[0], session.flags.integer("rev"), session.flags.string("wal-dir"))
+    lines = lines_of(found, session.format, session.behavior)
     # Bytes, since the lines of a table may not fit the encoding of the locale.
     sys.stdout.buffer.write("".join(f"{line}\n" for line in lines).encode())
 
 
-def hash_file(path: str, revision: int) -> KvHash:
+def hash_file(path: str, revision: int, wal_dir: str = "") -> KvHash:
     """Return the hash of the keys in a file or a data directory."""
     check_exists(path)
     try:
-        source = Path(path)
-        with DataDir(source).open_database() if source.is_dir() else BoltReader(source) as reader:
+        with open_keys(path, wal_dir) as reader:
             key, meta = buckets.NAMES[buckets.KEY], buckets.NAMES[buckets.META]
             meta_items = {name: value for items in reader.iterate(meta) for name, value in items}
             return hash_records(lambda: reader.iterate(key), meta_items, revision)

@@ -17,7 +17,9 @@ from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdutl.database_file import wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.inspect import find_store_file
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import find_database_folders
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
 
 TOO_OLD: Final = "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older"
@@ -36,11 +38,11 @@ def run(session: OfflineSession) -> None:
     flags = session.flags
     target = parse_version(flags.string("target-version"))
     data_dir = DataDir(Path(flags.string("data-dir")))
-    if not data_dir.has_store and not data_dir.db.exists():
+    if not find_store_file(data_dir) and not data_dir.db.exists():
         raise Exit(ERROR, f"stat {os.path.normpath(data_dir.db)}: no such file or directory")
     wait_closed(flags.string("data-dir"), session.lock_seconds)
     try:
-        with keeping_owner(data_dir.member, data_dir.store, data_dir.snap):
+        with keeping_owner(data_dir.member, *find_database_folders(data_dir)):
             migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
     except MigrationRefused as error:
         if str(error) == "missing term information":

@@ -10,7 +10,6 @@ import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
-from pathlib import Path
 from typing import Final
 
 from google.protobuf.message import DecodeError
@@ -18,11 +17,10 @@ from google.protobuf.message import DecodeError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
 from etcdkit.cli.common.usage_report import ProgressLine, make_tally, print_report
 from etcdkit.cli.etcdutl.database_file import check_exists
+from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.client.usage.tally import UsageReport, UsageTally
 from etcdkit.pb.kv_pb2 import KeyValue
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.meta import SCHEDULED_COMPACT_REVISION
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
@@ -38,7 +36,7 @@ def run(session: OfflineSession) -> None:
     check_exists(path)
     try:
         with closing(sqlite3.connect("")) as sorter, closing(ProgressLine()) as progress:
-            report = _measure(Path(path), tally, sorter, progress)
+            report = _measure(path, session.flags.string("wal-dir"), tally, sorter, progress)
     except (DecodeError, ValueError) as error:
         raise Exit(ERROR, f"{path} has a damaged revision: {error}") from None
     except sqlite3.OperationalError as error:
@@ -46,10 +44,12 @@ def run(session: OfflineSession) -> None:
     print_report(report, session.format, has_history=True)
 
 
-def _measure(source: Path, tally: UsageTally, sorter: sqlite3.Connection, progress: ProgressLine) -> UsageReport:
+def _measure(
+    path: str, wal_dir: str, tally: UsageTally, sorter: sqlite3.Connection, progress: ProgressLine
+) -> UsageReport:
     sorter.execute("CREATE TABLE revisions (key BLOB, size INTEGER, is_deletion INTEGER)")
     revision, count = 1, 0
-    with DataDir(source).open_database() if source.is_dir() else BoltReader(source) as reader:
+    with open_keys(path, wal_dir) as reader:
         for items in reader.iterate(buckets.NAMES[buckets.KEY]):
             sorter.executemany("INSERT INTO revisions VALUES (?, ?, ?)", _describe(items, tally.prefix))
             revision = decode_revision(items[-1][0])[0]

@@ -11,6 +11,10 @@ page of an existing store. Blocks and totals are committed with the records and 
     PREFIX 0x00 last key of range    u32 for each record, in key order | first key of the range | its length, u16 |
     PREFIX 0x01 (the final block)        CRC-32C of the records' keys, u32 | checksum of this block, u32
     /totals                          for each bucket: count, u64 | sum, u64 | final block, u32; then its checksum, u32
+    /id                              ties the store to its log (server/datadir/store_id.py)
+    /schema                          only after schema 2: its number, u32; then its checksum, u32
+    /migration                       only if records are older than their checksums: the last step of migration.py
+    /migrated                        then the key of the newest such revision; releases before 0.5 did not record it
 
 Keys and values are those that LMDB holds (see long_keys.py).
 """
@@ -27,6 +31,10 @@ from etcdkit.storage.schema.buckets import Bucket
 
 DATABASE: Final = b"checksums"
 TOTALS_KEY: Final = b"/totals"
+ID_KEY: Final = b"/id"
+SCHEMA_KEY: Final = b"/schema"
+MIGRATION_KEY: Final = b"/migration"
+MIGRATED_KEY: Final = b"/migrated"
 CHECKSUM_BYTES: Final = 4
 # A longer key never ends a range: with the prefix, it may be too long for LMDB.
 BOUND_BYTES_MAX: Final = 400
@@ -135,6 +143,11 @@ def decode_totals(value: bytes) -> list[Total] | None:
     if content is None or len(content) != buckets.COUNT * _TOTAL.size:
         return None
     return [Total(count, block_sum, final) for count, block_sum, final in _TOTAL.iter_unpack(content)]
+
+
+def decode_schema(value: bytes) -> int:
+    """Return 0 if the record is absent or corrupt."""
+    return int.from_bytes(_unseal(SCHEMA_KEY, value) or b"", "little")
 
 
 def items_of_empty_store() -> list[tuple[bytes, bytes]]:

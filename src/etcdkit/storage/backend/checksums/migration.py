@@ -1,10 +1,9 @@
 """Adds checksums to the store of an earlier release: schema 1 becomes schema 2.
 
-    begin with the checksums of an empty store -> add those of the next records, and commit -> ... -> move the pointer
+    begin with the checksums of an empty store -> add those of the next records, and commit -> ... -> remove the marker
 
 Rules
-  * No record is changed or moved. Until the pointer names schema 2, this is a valid store of schema 1, also for an
-    earlier release.
+  * No record is changed or moved. Until `db.no-checksums` is removed, this is a valid store of schema 1.
   * An interrupted migration resumes after its last commit. If anything else has written to the store since, it begins
     again.
   * Without room on the disk the store keeps schema 1, and the member runs without checksums until its next start.
@@ -22,13 +21,13 @@ import lmdb
 
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.storage.backend.checksums.blocks import DATABASE, items_of_empty_store
+from etcdkit.storage.backend.checksums.blocks import DATABASE, MIGRATED_KEY, MIGRATION_KEY, items_of_empty_store
 from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter
 from etcdkit.storage.backend.chunks import take_chunk
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.reader import CHUNK_ITEMS
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
-from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 
 # Chunks between two commits: at most about 100 MiB of records, which a kill makes us read again.
@@ -36,8 +35,6 @@ STEP_CHUNKS: Final = 100
 PROGRESS_SECONDS: Final = 2.0
 # The room for one record's checksum, with its share of a block and of a page.
 RECORD_BYTES: Final = 8
-# Names the store version and the LMDB transaction of the last step.
-_STEP_KEY: Final = b"/migration"
 
 
 def add_checksums(store: StoreFolder, version: StoreVersion, log: logging.Logger) -> None:
@@ -50,22 +47,24 @@ def add_checksums(store: StoreFolder, version: StoreVersion, log: logging.Logger
         _give_up(version)
         log_warn(
             log,
-            "cannot add checksums to the store; damage is not detected until a restart with more free disk space",
+            "cannot add checksums to the store; corruption is not detected until a restart with more free disk space",
             path=str(version.path),
             error=str(error),
         )
         return
-    store.write_pointer(version.path, origin="migration")
+    store.require_checksums()
     log_info(log, "added checksums to the store", path=str(version.path))
 
 
 def _migrate(version: StoreVersion, log: logging.Logger) -> None:
     version.checksums_db = version.env.open_db(DATABASE)
     with version.env.begin(write=True) as txn:
-        if txn.get(_STEP_KEY, db=version.checksums_db) != _name_step(version, txn.id() - 1):
+        if txn.get(MIGRATION_KEY, db=version.checksums_db) != _name_step(version, txn, txn.id() - 1):
             txn.drop(version.checksums_db, delete=False)
             txn.cursor(version.checksums_db).putmulti(items_of_empty_store())
-        txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+        txn.put(MIGRATION_KEY, _name_step(version, txn, txn.id()), db=version.checksums_db)
+        with txn.cursor(version.dbs[buckets.KEY]) as cursor:
+            txn.put(MIGRATED_KEY, cursor.key() if cursor.last() else b"", db=version.checksums_db)
         count = sum(txn.stat(db)["entries"] for db in version.dbs)
         done = sum(total.count for total in ChecksumWriter(version, txn).verifier.totals)
         needed = (count - done) * RECORD_BYTES
@@ -82,7 +81,7 @@ def _migrate(version: StoreVersion, log: logging.Logger) -> None:
             done += added
     # LMDB keeps two commits, and uses the older if the newer is lost. Both must have all checksums.
     with version.env.begin(write=True) as txn:
-        txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+        txn.put(MIGRATION_KEY, _name_step(version, txn, txn.id()), db=version.checksums_db)
 
 
 def _step(version: StoreVersion, bucket: Bucket) -> int:
@@ -96,7 +95,7 @@ def _step(version: StoreVersion, bucket: Bucket) -> int:
         found, expected = writer.verifier.totals[bucket].count, txn.stat(version.dbs[bucket])["entries"]
         if added:
             writer.finish()
-            txn.put(_STEP_KEY, _name_step(version, txn.id()), db=version.checksums_db)
+            txn.put(MIGRATION_KEY, _name_step(version, txn, txn.id()), db=version.checksums_db)
         elif found != expected:
             raise writer.verifier.damaged(bucket, f"{found} of {expected} records can be read")
     version.confirm_commit()
@@ -121,8 +120,9 @@ def _add_records(writer: ChecksumWriter, bucket: Bucket, cursor: Any) -> int:
     return added
 
 
-def _name_step(version: StoreVersion, transaction: int) -> bytes:
-    return b"%d %d" % (version.number, transaction)
+def _name_step(version: StoreVersion, txn: Any, transaction: int) -> bytes:
+    """A defragmentation restarts LMDB's numbers, so the name also has the applied index."""
+    return b"%d at %b" % (transaction, txn.get(meta.CONSISTENT_INDEX, b"", version.dbs[buckets.META]))
 
 
 def _give_up(version: StoreVersion) -> None:

@@ -12,8 +12,8 @@ The child is defragment_child.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
-from contextlib import ExitStack, closing
+from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -100,7 +100,7 @@ class DefragmentJob(ChildJob):
         journal.start(reserve_for(self._host.size_in_use_bytes()))
         self._release_commits()
 
-        self._unfinished = path = yield from self._on_thread(self._store.begin_version)
+        self._unfinished = path = self._store.begin_version()
         child.send(str(path))
         yield from self._wait(child.poll)
         child.reading = None
@@ -123,13 +123,9 @@ class DefragmentJob(ChildJob):
 
     def _switch(self, copy: StoreVersion) -> Steps:
         """After a failure it is unknown which version is current, so that poisons the backend."""
-
-        def finish() -> None:
-            self._store.finish_version(copy.path, origin="defragmentation", has_checksums=copy.has_checksums)
-
         self._unfinished = None
         try:
-            yield from self._on_thread(finish)
+            yield from self._on_thread(lambda: self._store.finish_version(copy))
         except StorageError:
             copy.close()
             raise
@@ -164,18 +160,3 @@ def _open_copy(original: StoreVersion, path: Path, map_size: int) -> StoreVersio
     except StoreDamaged as error:
         raise StorageError(f"the copy differs from the store: {error.what}") from error
     return copy
-
-
-def verify_version(version: StoreVersion) -> Generator[bool, None, None]:
-    """Yield True after each slice. Raise StoreDamaged."""
-    with closing(BackendReader(version)) as reader:
-        yield from reader.verify_steps()
-
-
-def verify_copy(old: StoreVersion, new: StoreVersion) -> Generator[bool, None, None]:
-    """Yield True after each slice. Raise StorageError if `new` differs from `old`, which is verified."""
-    new.expected_totals = old.expected_totals[:]
-    try:
-        yield from verify_version(new)
-    except StoreDamaged as error:
-        raise StorageError(f"the records of {old.path} are intact, but their copy is not: {error.what}") from error

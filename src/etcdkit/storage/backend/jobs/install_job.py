@@ -1,20 +1,21 @@
 """Replaces the content of the store, by that of a snapshot from the leader.
 
-    waiting -> building, reading (worker thread) -> built ... switch() ... pointing (worker thread) -> swapped -> done
+    waiting -> building, reading (worker thread) -> built ... switch() ... renaming (worker thread) -> swapped -> done
 
 Building takes long and changes nothing in use. What the caller needs from the new content (for example an index of a
-million keys) is also read on the worker thread, so that the loop continues. The pointer moves only after the caller
+million keys) is also read on the worker thread, so that the loop continues. The file is renamed only after the caller
 calls switch(): the WAL must have recorded the snapshot first, because a store must not be ahead of its log. Until then
 commits are held back. The write buffer is dropped at the swap: the snapshot either holds its writes already or replaces
 them. `on_replaced` gets what was read in the same step, so that no read uses the new content with the old index.
 
-After a crash before the pointer moves, the old content is still current and older than the snapshot in the WAL; the
+After a crash before the rename, the old content is still current and older than the snapshot in the WAL; the
 next start builds the new one again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -27,7 +28,7 @@ from etcdkit.storage.backend.worker import Worker
 _WAITING: Final = 0
 _BUILDING: Final = 1
 _BUILT: Final = 2
-_POINTING: Final = 3
+_RENAMING: Final = 3
 _OVER: Final = 4
 
 
@@ -94,10 +95,10 @@ class InstallJob:
             if self._may_switch:
                 new = self._new
                 assert new is not None
-                self._worker.submit(lambda: self._store.finish_version(new.path, origin="snapshot"))
-                self._stage = _POINTING
-        elif self._stage == _POINTING and self._worker.is_done():
-            self._finish_pointing()
+                self._worker.submit(lambda: self._store.finish_version(new))
+                self._stage = _RENAMING
+        elif self._stage == _RENAMING and self._worker.is_done():
+            self._finish_renaming()
 
     def is_over(self) -> bool:
         """Return whether the job has ended, by success or failure."""
@@ -113,14 +114,14 @@ class InstallJob:
 
     def cancel(self) -> None:
         """Wait for the thread, then stop. The next open of the store removes an unfinished version."""
-        if self._stage in (_BUILDING, _POINTING):
+        if self._stage == _BUILDING:
             self._worker.wait()
-            try:
-                result = self._worker.take_result()
-            except StorageError:
-                result = None
-            if self._stage == _BUILDING and result is not None:
-                self._new = result[0]
+            self._finish_building()
+        elif self._stage == _RENAMING:
+            # A later commit must not go into the replaced file.
+            self._worker.wait()
+            with suppress(StorageError):
+                self._finish_renaming()
         if self._new is not None and self._stage != _OVER:
             self._new.close()
         self._end("installation: cancelled")
@@ -145,12 +146,12 @@ class InstallJob:
             return
         self._stage = _BUILT
 
-    def _finish_pointing(self) -> None:
+    def _finish_renaming(self) -> None:
         assert self._new is not None
         try:
             self._worker.take_result()
         except StorageError as error:
-            # It is unknown which store version the pointer names now: this poisons the backend.
+            # It is unknown which store version is current now: this poisons the backend.
             self._new.close()
             self._end(f"installation: {error}")
             raise

@@ -7,10 +7,12 @@ format 3    LMDB 1.0    read, and converted when a member opens it
 from __future__ import annotations
 
 import struct
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.storage.backend.pages.page_file import MAGIC, PAGE_SIZES
+from etcdkit.storage.backend.pages.page_file import HEADER_BYTES, MAGIC, PAGE_SIZES
+from etcdkit.storage.bolt.pages import MAGIC as BOLT_MAGIC
 
 OWN_FORMAT: Final = 1
 # The major version of LMDB that reads a format: py-lmdb's `lib_version`.
@@ -18,6 +20,19 @@ ENGINES: Final = {1: 0, 3: 1}
 
 # The magic number follows the head of a page, whose size differs between formats.
 _HEAD_BYTES_MAX: Final = 64
+
+
+def is_lmdb(path: Path) -> bool:
+    """Return whether a file is a store, not a bbolt file. The first meta page that is left decides."""
+    with suppress(OSError), path.open("rb") as file:  # whoever opens the file next reports the error
+        for offset in (0, *PAGE_SIZES):
+            file.seek(offset)
+            head = file.read(_HEAD_BYTES_MAX)
+            if head.startswith(struct.pack("<I", BOLT_MAGIC), HEADER_BYTES):
+                return False
+            if struct.pack("<I", MAGIC) in head:
+                return True
+    return False
 
 
 def read_format(path: Path) -> int:

@@ -7,8 +7,6 @@ Only the heads of pages are read: about a second per GiB. The member's start rea
 
 from __future__ import annotations
 
-import os
-from functools import lru_cache
 from pathlib import Path
 
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -25,16 +23,13 @@ from etcdkit.storage.backend.pages.page_file import (
 
 
 def check_pages(path: Path) -> None:
-    """Raise StorageError if a page of the data file `<store>/<version>/data.mdb` is damaged."""
-    status = os.stat(path)
-    number = _find_damaged_page(path, status.st_mtime_ns, status.st_size)
+    """Raise StoreDamaged if a page of the store is damaged."""
+    number = _find_damaged_page(path, path.stat().st_size)
     if number is not None:
         raise StoreDamaged(path, f"page {number} cannot be read")
 
 
-# A start opens the store twice: to see whether there is one, and to use it.
-@lru_cache(1)
-def _find_damaged_page(path: Path, changed_ns: int, size: int) -> int | None:
+def _find_damaged_page(path: Path, size: int) -> int | None:
     file = PageFile(path)
     try:
         if len(file.roots) < 2:

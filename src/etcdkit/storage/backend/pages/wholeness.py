@@ -13,9 +13,8 @@ from __future__ import annotations
 from contextlib import closing
 from pathlib import Path
 
-from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.pages.page_file import PageFile, read_free_pages
-from etcdkit.storage.rescue_command import rescue_hint
 
 
 def check_whole(path: Path) -> None:
@@ -30,7 +29,7 @@ def check_whole(path: Path) -> None:
             return  # not an LMDB file: LMDB itself reports that
         else:
             needed = 1
-    raise StorageError(f"{path} is truncated: it has {size} bytes of {needed}. {rescue_hint(path.parent.parent)}")
+    raise StoreDamaged(path, f"it is truncated to {size} bytes of {needed}")
 
 
 def _are_missing_pages_free(file: PageFile) -> bool:

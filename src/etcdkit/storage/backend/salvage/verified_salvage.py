@@ -8,7 +8,6 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
@@ -24,10 +23,11 @@ from etcdkit.storage.backend.checksums.blocks import (
     decode_totals,
 )
 from etcdkit.storage.backend.long_keys import stored_item
-from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, PageFile, Roots, children_of, kind_of, nodes_of
-from etcdkit.storage.backend.salvage.walk import Gap, Salvage, Take, item_of, read_databases, read_pages
+from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, Roots, kind_of, nodes_of
+from etcdkit.storage.backend.salvage.walk import Gap, Salvage, Take, item_of, read_databases, read_pages, read_tree
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
+from etcdkit.storage.schema.recognise import is_valid
 
 
 def read_verified(file: PageFile, roots: Roots, take: Take) -> Salvage:
@@ -139,7 +139,7 @@ def _read_key(stored: bytes) -> bytes:
 
 def _read_checklists(file: PageFile, roots: Roots) -> list[_Checklist]:
     databases = read_databases(file, roots)
-    stored = dict(_read_tree(file, databases[DATABASE][1])) if DATABASE in databases else {}
+    stored = dict(read_tree(file, databases[DATABASE][1])) if DATABASE in databases else {}
     totals = decode_totals(stored.get(TOTALS_KEY, b""))
     checklists: list[_Checklist] = []
     for bucket in buckets.ALL:
@@ -155,18 +155,6 @@ def _read_checklists(file: PageFile, roots: Roots) -> list[_Checklist]:
     return checklists
 
 
-def _read_tree(file: PageFile, root: int) -> Iterator[tuple[bytes, bytes]]:
-    waiting, seen = [root], {root}
-    while waiting:
-        page = file.read_page(waiting.pop())
-        if kind_of(page) == BRANCH:
-            children = {child for _, child in children_of(page) or ()} - seen
-            seen |= children
-            waiting += sorted(children)
-        elif kind_of(page) == LEAF:
-            yield from ((node.key, node.value) for node in nodes_of(file, page, set())[0] if node.value)
-
-
 def _search_pages(file: PageFile, checklists: list[_Checklist], take: Take) -> None:
     for number in range(2, file.count_pages()):
         page = file.read_raw(number)  # it may be in the wrong place
@@ -174,5 +162,7 @@ def _search_pages(file: PageFile, checklists: list[_Checklist], take: Take) -> N
             if value is None:
                 continue
             for checklist in checklists:
-                if checklist.tick(key, value):
-                    take(checklist.bucket, *item_of(checklist.bucket, key, value))
+                item = item_of(checklist.bucket, key, value)
+                # A migration gives a checksum also to a record that is malformed.
+                if is_valid(checklist.bucket, *item) and checklist.tick(key, value):
+                    take(checklist.bucket, *item)

@@ -14,11 +14,15 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import takewhile
+from pathlib import Path
 from typing import Final
 
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.checksums.blocks import DATABASE
 from etcdkit.storage.backend.long_keys import real_item
 from etcdkit.storage.backend.pages.page_file import (
     BRANCH,
@@ -95,6 +99,29 @@ def read_databases(file: PageFile, roots: Roots) -> dict[bytes, tuple[int, int]]
         for node in nodes
         if node.is_database and node.value is not None and len(node.value) == 48
     }
+
+
+def read_tree(file: PageFile, root: int) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the readable items of one database, in order."""
+    waiting, seen = [root], set()
+    while waiting:
+        number = waiting.pop()
+        page = b"" if number in seen else file.read_page(number)
+        seen.add(number)
+        if kind_of(page) == BRANCH:
+            waiting += [child for _, child in reversed(children_of(page) or [])]
+        elif kind_of(page) == LEAF:
+            yield from ((node.key, node.value) for node in nodes_of(file, page, set())[0] if node.value is not None)
+
+
+def read_notes(path: Path) -> dict[bytes, bytes]:
+    """Return the records about the store itself (blocks.py), from the newest commit in which they are readable."""
+    with closing(PageFile(path)) as file:
+        for roots in file.roots:
+            _, root = read_databases(file, roots).get(DATABASE, (0, NO_PAGE))
+            if notes := dict(takewhile(lambda item: item[0].startswith(b"/"), read_tree(file, root))):
+                return notes
+    return {}
 
 
 def _ignore(bucket: Bucket, key: bytes, value: bytes) -> None:

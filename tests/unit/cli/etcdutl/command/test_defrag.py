@@ -13,6 +13,7 @@ from etcdkit.cli.etcdutl.database_file import PANICKED
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.bolt.writer import BoltWriter
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.revisions import encode_revision
 
 
 def fields_of(line: str) -> dict[str, object]:
@@ -43,7 +44,7 @@ def test_our_store_becomes_smaller(tmp_path: Path, capfd: pytest.CaptureFixture[
 
     begin, end = capfd.readouterr().err.splitlines()
     assert begin.split("\t")[1:4] == ["info", "backend/backend.go:481", "defragmenting"]
-    assert fields_of(begin)["path"] == fields_of(end)["path"] == str(member / "store")
+    assert fields_of(begin)["path"] == fields_of(end)["path"] == str(member / "snap/db")
     shrunk = fields_of(end)["current-db-size-bytes-diff"]
     assert isinstance(shrunk, int) and shrunk < -1_000_000
     backend = Backend.open(member)
@@ -57,7 +58,7 @@ def test_a_bolt_file_is_looked_at_where_there_is_no_store(tmp_path: Path, capfd:
     with open(path, "wb") as file:
         writer = BoltWriter(file)
         writer.write_page(2, 0, 16, [])  # free: no tree leads to it
-        writer.add_bucket(b"key", [[(b"k", b"v")]])
+        writer.add_bucket(b"key", [[(encode_revision(2, 0), b"")]])
         writer.finish()
 
     defragment(str(tmp_path))

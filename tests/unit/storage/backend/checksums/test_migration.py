@@ -19,17 +19,16 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.exports import export_to_file
 from tests.small_disk import MIB, small_disk
-from tests.unit.log_lines import Lines, logger_with
-from tests.unit.storage.stored import open_without_checksums
+from tests.unit.storage.stored import open_migrated, open_without_checksums
 
-DATA = "store/00000001/data.mdb"
+DATA = "snap/db"
 KILLED_AFTER_ONE_STEP = """
-import logging, os, sys
-from etcdkit.storage.backend import Backend
+import os, pathlib, sys
+from tests.unit.storage.stored import open_migrated
 from etcdkit.storage.backend.checksums import migration
 migration.STEP_CHUNKS, step = 1, migration._step
 migration._step = lambda *arguments: step(*arguments) and os.kill(os.getpid(), 9)
-Backend.open(sys.argv[1], log=logging.getLogger()).close()
+open_migrated(pathlib.Path(sys.argv[1])).close()
 """
 
 
@@ -48,13 +47,13 @@ def content_of(backend):
 
 
 def start(member):
-    return closing(Backend.open(member, log=logger_with(Lines())))
+    return closing(open_migrated(member))
 
 
 def assert_migrates(member, content):
     with start(member) as backend:
         assert backend.has_checksums and content_of(backend) == content
-    assert expects_checksums(member / "store")
+    assert expects_checksums(member / "snap/db")
 
 
 def test_it_ends_although_every_start_is_killed(tmp_path):
@@ -83,7 +82,6 @@ def test_a_power_cut_in_each_commit(tmp_path, monkeypatch):
                 torn[at : at + 512] = after[at : at + 512]
         cut = shutil.copytree(tmp_path / "old", tmp_path / str(number))
         (cut / DATA).write_bytes(torn)
-        (cut / "store/current.tmp").write_text('{"sch')
         assert_migrates(cut, content)
 
 
@@ -124,7 +122,7 @@ def test_without_room_the_store_works_as_before(tmp_path, monkeypatch, is_forese
             content = content_of(backend)
             export_to_file(backend, tmp_path / "backup.db")
         disk.leave_free(15 * MIB)
-        defragment_store(disk.path / "store", lambda size: None)
+        defragment_store(disk.path / "snap/db", lambda size: None)
         assert_migrates(disk.path, content)
 
 

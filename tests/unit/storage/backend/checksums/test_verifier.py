@@ -11,12 +11,11 @@ from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.offline import defragment_store
-from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.schema.buckets import AUTH_USERS, KEY
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.exports import export_to_file
 from tests.patience import wait_until
-from tests.unit.storage.stored import change_in_place
+from tests.unit.storage.stored import change_in_place, import_bolt
 
 RECORD = encode_revision(2, 300)
 
@@ -33,17 +32,17 @@ def backend(tmp_path):
 
 
 def change_value(backend):
-    change_in_place(backend.version.path / "data.mdb", b"<300>", b"<301>")
+    change_in_place(backend.version.path, b"<300>", b"<301>")
 
 
 def change_key(backend):
-    change_in_place(backend.version.path / "data.mdb", RECORD, encode_revision(3, 300))
+    change_in_place(backend.version.path, RECORD, encode_revision(3, 300))
 
 
 def shorten_leaf(backend):
     """The page says that it has one record. All that can be read is intact."""
     page_bytes = backend.version.env.stat()["psize"]
-    with (backend.version.path / "data.mdb").open("r+b") as file:
+    with (backend.version.path).open("r+b") as file:
         file.seek(file.read().index(b"<300>") // page_bytes * page_bytes + 12)
         file.write(struct.pack("<H", 18))
 
@@ -61,7 +60,7 @@ READS = {
     "hash": lambda backend: backend.hash(),
     "scrub": lambda backend: list(backend.start_scrub()),
     "defragment": defragment,
-    "export": lambda backend: export_to_file(backend, backend.version.path / "backup.db"),
+    "export": lambda backend: export_to_file(backend, backend.version.path.parent / "backup.db"),
 }
 
 
@@ -71,7 +70,7 @@ def test_a_read_fails_and_stops_the_backend_even_if_its_error_is_swallowed(backe
     damage(backend)
     with pytest.raises((StoreDamaged, JobError)):
         READS[read](backend)
-    with pytest.raises(StorageError, match="00000001/data.mdb is damaged: in the bucket key, .* etcdutl snapshot"):
+    with pytest.raises(StorageError, match="snap/db is corrupt: in the bucket key, .* etcdutl snapshot"):
         backend.poll(0.0)
 
 
@@ -87,7 +86,7 @@ def test_a_received_snapshot_that_changed_on_the_disk_is_not_installed(backend, 
 @pytest.mark.parametrize("name", [b"checksums", b"authUsers"])
 def test_a_database_that_is_gone_from_lmdbs_list_is_damage(backend, name):
     size = struct.pack("<H", len(name))
-    change_in_place(backend.version.path / "data.mdb", size + name, size + name[:-1] + b"t")
+    change_in_place(backend.version.path, size + name, size + name[:-1] + b"t")
     with pytest.raises(StoreDamaged):
         backend.hash()
 
@@ -96,13 +95,13 @@ def test_an_outdated_record_is_not_served(backend):
     backend.put(AUTH_USERS, b"alice", b"new password")
     backend.end_entry(2, 1)
     backend.flush()
-    change_in_place(backend.version.path / "data.mdb", b"new password", b"old password")
+    change_in_place(backend.version.path, b"new password", b"old password")
     with pytest.raises(StoreDamaged, match="authUsers, the record 'alice' does not match"):
         backend.get(AUTH_USERS, b"alice")
 
 
 def test_nothing_is_committed_on_top_of_an_older_file(backend):
-    path = backend.version.path / "data.mdb"
+    path = backend.version.path
     older = path.read_bytes()
     backend.end_entry(2, 1)
     backend.flush()
@@ -121,5 +120,5 @@ def test_a_write_beside_the_damage_does_not_hide_it(backend, tmp_path, damage):
     with suppress(StoreDamaged):
         backend.close()
     with pytest.raises(StoreDamaged):
-        defragment_store(tmp_path / "store", lambda size: None)
-    assert len(list(tmp_path.glob("store/*/data.mdb"))) == 1
+        defragment_store(tmp_path / "snap/db", lambda size: None)
+    assert not list(tmp_path.glob("snap/db.tmp*"))

@@ -18,11 +18,11 @@ from etcdkit.storage.backend.jobs import child_job
 from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
 from etcdkit.storage.backend.jobs.export_job import ExportJob
 from etcdkit.storage.backend.jobs.runner import JobError
-from etcdkit.storage.bolt.import_bolt import import_bolt
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.exports import export_to_file, save_stream
+from tests.unit.storage.stored import import_bolt
 
 
 class Writer:
@@ -192,7 +192,7 @@ def test_defragmentation_gives_pages_back_and_keeps_every_write(tmp_path: Path) 
         writer.expected.pop(encode_revision(main, 0), None)
     backend.end_batch()
     backend.flush()
-    before, path = backend.size_bytes(), backend.version.path
+    before = backend.size_bytes()
     hash_before = backend.hash()
 
     job = backend.start_defragment()
@@ -204,7 +204,7 @@ def test_defragmentation_gives_pages_back_and_keeps_every_write(tmp_path: Path) 
     backend.flush()
 
     assert backend.size_bytes() < before // 2
-    assert backend.version.path != path and path.exists()
+    assert (tmp_path / "snap/db").stat().st_size < before // 2
     while not view.step():
         pass
     assert view.crc == hash_before
@@ -215,7 +215,7 @@ def test_defragmentation_gives_pages_back_and_keeps_every_write(tmp_path: Path) 
     Writer(backend).backend.flush()
     assert dict(backend.scan(buckets.KEY, b"", None)) == writer.expected
     assert backend.consistent_index == writer.index
-    assert not path.exists()
+    assert not list(tmp_path.glob("snap/db.tmp*"))
     backend.close()
 
 

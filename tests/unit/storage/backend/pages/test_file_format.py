@@ -17,8 +17,7 @@ ITEMS = [(b"%05d" % number, bytes(number)) for number in range(0, 5000, 50)]
 
 
 def data_file(folder):
-    (path,) = folder.glob("store/*/data.mdb")
-    return path
+    return folder / "snap/db"
 
 
 def test_the_default_of_the_library_does_not_count(tmp_path):
@@ -34,13 +33,13 @@ def test_a_store_of_format_3_is_read_and_converted(tmp_path):
     folder = data_file(tmp_path).parent
     for file in folder.iterdir():
         file.unlink()
-    (tmp_path / "store/current").write_text('{"schema": 1, "generation": 1}')
-    with lmdb.open(str(folder), max_dbs=buckets.COUNT, lib_version=1) as env:
+    (tmp_path / "snap/db.no-checksums").touch()
+    with lmdb.open(str(folder / "db"), subdir=False, max_dbs=buckets.COUNT, lib_version=1) as env:
         for db in [env.open_db(name) for name in buckets.NAMES][buckets.KEY : buckets.LEASE + 1]:
             with env.begin(write=True) as txn:
                 txn.cursor(db).putmulti(ITEMS)
     assert read_format(data_file(tmp_path)) == 3
-    with StoreReader(tmp_path / "store") as reader:
+    with StoreReader(tmp_path / "snap/db") as reader:
         assert list(reader.iterate(b"key")) == [ITEMS]
 
     for _ in range(2):
@@ -62,4 +61,4 @@ def test_an_unknown_format_is_damage_only_if_the_meta_pages_disagree(tmp_path, m
 
     with pytest.raises(StorageError, match=said):
         Backend.open(tmp_path)
-    assert data_file(tmp_path).parent.name == "00000001"
+    assert data_file(tmp_path).read_bytes()[20] == 9

@@ -20,7 +20,7 @@ def test_every_page_of_a_tree_is_looked_at(tmp_path: Path) -> None:
         backend.put(buckets.KEY, encode_revision(number, 0), b"v" * 100)
     backend.end_entry(1, 1)
     backend.close()
-    [data] = tmp_path.rglob("data.mdb")
+    [data] = tmp_path.rglob("db")
     check_pages(data)
     whole = data.read_bytes()
     file = PageFile(data)
@@ -30,7 +30,7 @@ def test_every_page_of_a_tree_is_looked_at(tmp_path: Path) -> None:
     file.close()
     for number in (0, 1, *pages):
         data.write_bytes(whole[: number * 4096] + bytes(4096) + whole[(number + 1) * 4096 :])
-        with pytest.raises(StorageError, match=f"is damaged: page .* etcdutl snapshot restore {tmp_path} "):
+        with pytest.raises(StorageError, match=f"is corrupt: page .* etcdutl snapshot restore {tmp_path} "):
             check_pages(data)
     data.write_bytes(whole)
     Backend.open(tmp_path / "member").close()

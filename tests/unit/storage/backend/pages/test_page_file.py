@@ -10,7 +10,7 @@ from etcdkit.storage.backend.pages.page_file import LEAF, PageFile, children_of,
 
 def test_both_metas_are_found_and_noise_is_no_page(tmp_path: Path) -> None:
     Backend.open(tmp_path).close()
-    [data] = tmp_path.glob("store/*/data.mdb")
+    data = tmp_path / "snap/db"
     file = PageFile(data)
     assert len(file.roots) == 2 and file.roots[0] > file.roots[1]
     root = file.read_page(file.roots[0].main_root)

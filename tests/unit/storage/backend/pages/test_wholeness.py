@@ -56,12 +56,12 @@ def test_a_store_whose_end_is_missing_is_refused(tmp_path: Path, kept_pages: int
         backend.put(buckets.KEY, b"%017d" % number, bytes(500))
     backend.end_batch()
     backend.flush()
-    data = backend.version.path / "data.mdb"
+    data = backend.version.path
     backend.close()
     size = data.stat().st_size
     os.truncate(data, kept_pages * PAGE_BYTES if kept_pages >= 0 else size - 1)
 
-    with pytest.raises(StorageError, match=r"data\.mdb is truncated: it has \d+ bytes of \d+\. If other"):
+    with pytest.raises(StorageError, match=r"db is corrupt: it is truncated to \d+ bytes of \d+\. .*etcdutl"):
         Backend.open(tmp_path)
 
 

@@ -26,7 +26,7 @@ def put(backend: Backend, revision: int, lease_id: int) -> None:
 def test_what_the_last_commit_wrote_is_found(tmp_path: Path) -> None:
     backend = Backend.open(tmp_path)
     put(backend, 2, 0)
-    [data] = tmp_path.glob("store/*/data.mdb")
+    data = tmp_path / "snap/db"
     metas = data.read_bytes()[:METAS_BYTES]
     put(backend, 3, 3)
     backend.close()

@@ -29,7 +29,7 @@ def data(tmp_path: Path) -> Path:
         if number % 1000 == 0:
             backend.flush()
     backend.close()
-    return next(tmp_path.glob("store/*/data.mdb"))
+    return next(tmp_path.glob("snap/db"))
 
 
 def read(path: Path) -> tuple[Found, Salvage]:

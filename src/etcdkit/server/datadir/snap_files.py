@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Snapshot
-from etcdkit.server.repair.data_dir import DataDir
+from etcdkit.server.datadir.layout import DataDir
 from etcdkit.storage.snap.snapshotter import BrokenSnapshot, decode_snapshot_file, parse_snap_name
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdkit.pb.raft_values import ConfState, Snapshot
-from etcdkit.server.repair.data_dir import DataDir
-from etcdkit.server.repair.log_snapshot import find_snapshot
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.storage.snap import Snapshotter
 
 

@@ -1,0 +1,87 @@
+"""etcdutl inspect DIR: what a stopped member's data directory holds, and what a start would do. It changes nothing.
+
+The exit status is 0 even if a start would be refused: that is a result.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+
+from etcdkit.admin.errors import file_errors
+from etcdkit.base.ids import format_id
+from etcdkit.base.key_text import safe_text
+from etcdkit.cli.common.printer.choice import check_format
+from etcdkit.cli.etcdutl.session import OfflineSession
+from etcdkit.server.datadir.decide import Action, Plan, decide
+from etcdkit.server.datadir.facts import Database, Facts
+from etcdkit.server.datadir.inspect import inspect
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.refusal import Refusal
+from etcdkit.storage.schema import buckets, records
+
+Fields = dict[str, object]
+
+
+def run(session: OfflineSession) -> None:
+    check_format(session.format, ("simple", "json"))
+    path = session.words[0]
+    with file_errors(path, "open"):
+        os.listdir(path)
+    facts = inspect(DataDir.from_flags(path, session.flags.string("wal-dir")), verify=True)
+    report = {"log": _describe_log(facts), "store": _describe_store(facts.database), "start": _describe(decide(facts))}
+    if session.format == "json":
+        print(json.dumps(report))
+        return
+    for part, fields in report.items():
+        for name, value in fields.items():
+            if value != "":
+                print(safe_text(f"{part} {name.replace('_', ' ')}: {value}"))
+
+
+def _describe_log(facts: Facts) -> Fields:
+    log = facts.log
+    fields: Fields = {
+        "path": str(facts.data_dir.wal),
+        "state": log.state,
+        "error": log.error,
+        "id": log.store_id.decode(),
+    }
+    if log.is_intact:
+        fields |= {
+            "cluster_id": format_id(log.cluster_id),
+            "member_id": format_id(log.member_id),
+            "last_term": log.last_term,
+            "last_index": log.last_index,
+            "commit_index": log.hard_state.commit,
+            "snapshot_index": log.snapshot.index,
+        }
+    return fields
+
+
+def _describe_store(store: Database) -> Fields:
+    fields: Fields = {
+        "path": str(store.path),
+        "state": store.state,
+        "error": store.error,
+        "id": store.store_id.decode(),
+    }
+    if store.is_intact:
+        own_format = "LMDB" if store.has_checksums else "LMDB without checksums"
+        fields |= {
+            "format": "bbolt" if store.is_bolt else own_format,
+            "cluster_version": os.fsdecode(store.cluster_records[buckets.CLUSTER].get(records.CLUSTER_VERSION, b"")),
+            "applied_term": store.term,
+            "applied_index": store.index,
+            "revision": store.revision,
+        }
+    return fields
+
+
+def _describe(outcome: Plan | Refusal) -> Fields:
+    if isinstance(outcome, Refusal):
+        return {"action": "refuse", "reason": outcome.reason, "details": str(outcome)}
+    first = "create an empty store" if outcome.action == Action.CREATE else f"{outcome.action} {outcome.source.path}"
+    count = len(outcome.entries_after(outcome.applied_index))
+    then = f"replay {count} entries of the log" if outcome.facts.log.is_intact else "bootstrap or join a cluster"
+    return {"action": outcome.action, "details": f"{first}, then {then}"}

@@ -1,0 +1,103 @@
+"""Carries out a plan: afterwards, `snap/db` is the member's store. All checks come before, and the log is locked.
+
+Each step is atomic or can be repeated. After a crash, the next start inspects and decides again.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from contextlib import closing, suppress
+
+import lmdb
+
+from etcdkit.base.files import write_atomically
+from etcdkit.base.invariant import StorageError
+from etcdkit.base.log import log_info, log_warn
+from etcdkit.server.datadir import old_layout
+from etcdkit.server.datadir.decide import Action, Plan
+from etcdkit.server.datadir.facts import Facts
+from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
+from etcdkit.storage.backend.checksums.migration import add_checksums
+from etcdkit.storage.backend.map_size import MAP_BYTES
+from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
+from etcdkit.storage.bolt.import_bolt import build_version
+from etcdkit.storage.snap import Snapshotter
+from etcdkit.storage.wal.files import storage_errors
+
+
+def check_unchanged(facts: Facts, *, with_log: bool) -> None:
+    """Raise StorageError if the files are no longer those that were inspected."""
+    now, before = facts.data_dir.fingerprint(), facts.fingerprint
+    if now.database != before.database or (with_log and now.log != before.log):
+        raise StorageError(f"{facts.data_dir.path} has changed during the start, as after a late mount; start again")
+
+
+def prepare_store(plan: Plan, log: logging.Logger) -> None:
+    """Raise StorageError."""
+    facts, data_dir = plan.facts, plan.facts.data_dir
+    check_unchanged(facts, with_log=False)
+    with storage_errors(f"cannot prepare {data_dir.db}"):
+        _tidy_snap(plan, log)
+        if facts.is_old_layout:
+            if facts.second is not None:
+                data_dir.db.replace(data_dir.imported_db)
+            old_layout.move_store(data_dir, facts.database)
+            log_info(log, "moved the store of an earlier release", path=str(data_dir.db))
+        elif plan.action == Action.IMPORT:
+            old_layout.forget_snap(data_dir)
+            if aside := old_layout.retire_store(data_dir):
+                log_warn(log, "member/snap/db replaces the store of an earlier release; kept that", path=str(aside))
+        with closing(StoreFolder(data_dir.db, is_checked=True)) as store:
+            if plan.action not in (Action.OPEN, Action.MOVE):
+                _replace(plan, store, log)
+            with closing(store.open_current(MAP_BYTES)) as version:
+                if not version.has_checksums:
+                    add_checksums(store, version, log)
+                _tie_to_log(plan, version, log)
+        old_layout.clean_up(data_dir)
+
+
+def _tidy_snap(plan: Plan, log: logging.Logger) -> None:
+    facts = plan.facts
+    snapshotter = Snapshotter(str(facts.data_dir.snap))
+    # The later ones were not readable, so this renames them.
+    snapshotter.load_newest_available([each for each in facts.log.recorded if each.index > facts.log.snapshot.index])
+    if plan.snapshot is not facts.log.snapshot:
+        log_warn(log, "the .snap file is missing; made one without keys of the v2 API", index=plan.snapshot.index)
+    if plan.action == Action.IMPORT:
+        # Those of replaced data may have higher terms. The purge would then keep them, and remove the new ones.
+        for path in facts.unrecorded:
+            path.replace(f"{path}.unused")
+
+
+def _replace(plan: Plan, store: StoreFolder, log: logging.Logger) -> None:
+    data_dir = plan.facts.data_dir
+    path = store.begin_version() if plan.action == Action.CREATE else build_version(store, plan.source.path)
+    if plan.action == Action.IMPORT:
+        data_dir.imported_db.unlink(missing_ok=True)
+        with suppress(OSError):  # not all file systems have hard links, and the member does not need the file
+            os.link(data_dir.db.resolve(), data_dir.imported_db)
+    with closing(StoreVersion(path)) as version:
+        store.finish_version(version)
+    if plan.source is plan.facts.received:
+        log_info(log, "recovered the store from a received snapshot", path=str(plan.source.path))
+
+
+def _tie_to_log(plan: Plan, version: StoreVersion, log: logging.Logger) -> None:
+    facts, data_dir = plan.facts, plan.facts.data_dir
+    # A restore that was copied over a directory leaves the old file beside its own log.
+    known = IdFile() if facts.log.is_just_restored and plan.action == Action.IMPORT else facts.log.id_file
+    digest = known.import_digest
+    is_own_import = plan.action == Action.IMPORT or facts.is_old_layout or facts.is_import_of_log
+    if is_own_import and data_dir.imported_db.exists():
+        with suppress(StorageError):
+            digest = digest_of_file(data_dir.imported_db)
+    store_id = known.store_id or facts.database.store_id or make_id()
+    wanted = IdFile(store_id, digest, known.has_unlogged_data or plan.has_unlogged_data)
+    try:
+        if wanted != facts.log.id_file:
+            write_atomically(data_dir.id_file, wanted.encode())
+        version.write_id(store_id)
+    except (OSError, lmdb.Error) as error:  # a full disk must not stop the start
+        log_warn(log, "cannot tie the store to its log; the next start tries again", error=str(error))

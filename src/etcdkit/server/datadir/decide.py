@@ -1,0 +1,195 @@
+"""The decision table: what a start does with a data directory. It is pure, and the first row that applies decides.
+
+    the directory                                               the start
+    a part is locked, too new or unreadable                     is refused
+    database and log do not belong together (mismatch.py)       is refused
+    the log is corrupt, or is missing beside signs of data      is refused
+    the database is corrupt                                     is refused
+    the database or a .snap is beyond the end of the log        is refused
+    the log continues the database                              opens, moves or imports it
+    the log continues a received snapshot or its own import     installs that file
+    there is no database, and the log has all writes            creates an empty store, and replays the log
+    otherwise                                                   is refused
+
+A missing `.snap` is made from the database or the log if they have all that it held. Otherwise the start is refused.
+"""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from etcdkit.pb.raft_pb2 import ConfChange
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
+from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
+from etcdkit.server.datadir.facts import RESTORE_TERM, Database, Facts, State
+from etcdkit.server.datadir.mismatch import find_mismatch
+from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.state.members import Member
+from etcdkit.state.members.membership import conf_state_of, make_v2store
+from etcdkit.state.members.versions import behavior_of
+from etcdkit.storage.rescue_command import rescue_advice
+from etcdkit.storage.schema import buckets, records
+
+_UNUSABLE: Final = {State.LOCKED: Reason.LOCKED, State.TOO_NEW: Reason.TOO_NEW, State.UNREADABLE: Reason.UNREADABLE}
+
+
+class Action(StrEnum):
+    OPEN = "open"
+    MOVE = "move"  # the store of an earlier release, to `snap/db`
+    IMPORT = "import"  # `snap/db`, which is a bbolt file
+    INSTALL = "install"  # another file, in place of `snap/db`
+    CREATE = "create"
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    facts: Facts
+    action: Action
+    source: Database
+    snapshot: Snapshot  # raft starts from it; empty if there is none
+
+    @property
+    def applied_index(self) -> int:
+        """A database that upstream has sent can have a lower index than its snapshot."""
+        return max(self.source.index, self.snapshot.index)
+
+    def entries_after(self, index: int) -> list[Entry]:
+        log = self.facts.log
+        assert index >= log.start.index
+        return log.entries[index - log.start.index :]
+
+    @property
+    def has_unlogged_data(self) -> bool:
+        """Whether the log looks complete, but lacks data: only the `db` of a restore was put in place."""
+        log = self.facts.log
+        if not log.is_intact:
+            return self.source.is_intact and self.source.index > 0
+        is_first_start = self.action != Action.OPEN or not log.store_id
+        return is_first_start and self.snapshot.is_empty() and log.lacks_last_write(self.source)
+
+
+def decide(facts: Facts) -> Plan | Refusal:
+    for row in (find_unusable, find_mismatch, _corrupt_log, _missing_log, _corrupt_database, _log_behind):
+        if refusal := row(facts):
+            return refusal
+    choice = _choose_source(facts)
+    if choice is None:
+        return _missing_database(facts)
+    action, source = choice
+    snapshot = _choose_snapshot(facts, source)
+    if snapshot is None:
+        index = facts.log.recorded[-1].index
+        return _refuse(facts, Reason.SNAP_MISSING, f"{facts.data_dir.snap} has no intact .snap file of index {index}")
+    return Plan(facts, action, source, snapshot)
+
+
+def find_unusable(facts: Facts) -> Refusal | None:
+    for part in (facts.database, facts.log):
+        if part.state in _UNUSABLE:
+            return Refusal(_UNUSABLE[part.state], part.error)
+    return None
+
+
+def _corrupt_log(facts: Facts) -> Refusal | None:
+    return _refuse(facts, Reason.LOG_CORRUPT, facts.log.error) if facts.log.state == State.CORRUPT else None
+
+
+def _missing_log(facts: Facts) -> Refusal | None:
+    database = facts.database
+    if facts.log.is_intact:
+        return None
+    if database.index:
+        has_data = database.term > RESTORE_TERM  # else a new log may continue it, which the start checks
+    else:
+        has_data = bool(database.state == State.CORRUPT or facts.snap_files or facts.imported or facts.has_unused_log)
+    return refuse_missing_log(facts) if has_data else None
+
+
+def refuse_missing_log(facts: Facts) -> Refusal:
+    data_dir = facts.data_dir
+    text = f"{data_dir.member} has data, but {data_dir.wal} has no log. Check --wal-dir and its volume first"
+    if facts.database.state == State.ABSENT and not facts.imported:
+        command = shlex.join(["mv", str(data_dir.member), f"{data_dir.member}.old"])
+        return Refusal(Reason.LOG_MISSING, f"{text}. To start without data, run: {command}")
+    text += ". To start without data, move the data directory away. Go on only if the log is lost"
+    return _refuse(facts, Reason.LOG_MISSING, text)
+
+
+def _corrupt_database(facts: Facts) -> Refusal | None:
+    return _refuse(facts, Reason.STORE_CORRUPT, facts.database.error) if facts.database.state == State.CORRUPT else None
+
+
+def _log_behind(facts: Facts) -> Refusal | None:
+    database, log, later = facts.database, facts.log, facts.unrecorded_snapshot
+    if not log.is_intact:
+        return None
+    end = f"but the log ends at index {log.last_index}"
+    if database.index > log.last_index:
+        cause = f"the store has applied index {database.index}, {end}: the log is an old copy, or has lost its end"
+        return _refuse(facts, Reason.LOG_BEHIND, cause)
+    # In a larger cluster, a crash leaves such a file of the leader's. Earlier releases have served beside one.
+    is_own = len(later.conf_state.voters) == 1 and not later.conf_state.learners
+    if is_own and later.index > log.last_index and not (log.is_just_restored or facts.is_old_layout):
+        return Refusal(
+            Reason.LOG_BEHIND,
+            f"{facts.data_dir.snap} has a snapshot of index {later.index}, {end}. Check --wal-dir and its volume "
+            f"first. If you put back older data on purpose, run: {shlex.join(['rm', *map(str, facts.unrecorded)])}",
+        )
+    return None
+
+
+def _choose_source(facts: Facts) -> tuple[Action, Database] | None:
+    database, log, received, imported = facts.database, facts.log, facts.received, facts.imported
+    needed = max(log.start.index, log.restore_index, int(log.id_file.has_unlogged_data))
+    if database.is_intact and database.index >= needed:
+        if database.is_bolt:
+            return Action.IMPORT, database
+        return Action.MOVE if facts.is_old_layout else Action.OPEN, database
+    if received and received.is_intact:
+        return Action.INSTALL, received
+    if not needed and not (imported and log.lacks_last_write(imported)):
+        return Action.CREATE, Database(path=facts.data_dir.db)
+    if imported and imported.is_intact and facts.is_import_of_log and needed <= imported.index <= log.last_index:
+        return Action.INSTALL, imported
+    return None
+
+
+def _missing_database(facts: Facts) -> Refusal:
+    database, log = facts.database, facts.log
+    if facts.received and facts.received.error:
+        return _refuse(facts, _UNUSABLE.get(facts.received.state, Reason.STORE_CORRUPT), facts.received.error)
+    if log.start.index > log.restore_index:
+        lack = f"the log begins after the snapshot at index {log.start.index}: the entries between are gone"
+    else:
+        lack = f"{facts.data_dir.wal} is the log of a restored member, which lacks the restored keys"
+    if database.is_intact:
+        return _refuse(facts, Reason.STORE_BEHIND, f"the store has applied index {database.index}, but {lack}")
+    cause = f"{database.path} is missing or empty, and {lack}. Check --data-dir and its volume first"
+    return _refuse(facts, Reason.STORE_MISSING, cause)
+
+
+def _choose_snapshot(facts: Facts, source: Database) -> Snapshot | None:
+    log = facts.log
+    if not log.recorded or log.snapshot.index >= log.recorded[-1].index:
+        return log.snapshot
+    version = source.cluster_records.get(buckets.CLUSTER, {}).get(records.CLUSTER_VERSION, b"").decode()
+    if source.index >= log.recorded[-1].index and not behavior_of(version).has_v2_api:
+        term = log.find_term(source.index) or log.start.term
+        return make_snapshot(source.cluster_records.__getitem__, index=source.index, term=term)
+    if log.snapshot.index < log.start.index:
+        return None
+    if log.snapshot.index >= log.restore_index:
+        return log.snapshot
+    # Some restore scripts delete the .snap. A corrupt one is different: it may have keys of the v2 API.
+    added = log.entries[: log.restore_index]
+    if facts.snap_files != facts.unrecorded or any(entry.type != ENTRY_CONF_CHANGE for entry in added):
+        return None
+    members = [Member.from_json(ConfChange.FromString(entry.data).context) for entry in added]
+    return Snapshot(make_v2store(members, (), "").dump(), log.restore_index, RESTORE_TERM, conf_state_of(members))
+
+
+def _refuse(facts: Facts, reason: Reason, cause: str) -> Refusal:
+    return Refusal(reason, f"{cause}. {rescue_advice(facts.data_dir.path, facts.data_dir.separate_wal)}")

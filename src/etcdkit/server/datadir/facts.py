@@ -1,0 +1,138 @@
+"""What a data directory holds: the result of `inspect`, and the input of `decide`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+from pathlib import Path
+from typing import Final
+
+from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.pb.raft_pb2 import ConfChange
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState, Snapshot
+from etcdkit.pb.rpc_pb2 import PutRequest
+from etcdkit.server.datadir.layout import DataDir, Fingerprint
+from etcdkit.server.datadir.store_id import IdFile
+from etcdkit.storage.schema.buckets import Bucket
+from etcdkit.storage.wal import WalSnapshot, reader
+
+# No leader has this term: the first election is for term 2.
+RESTORE_TERM: Final = 1
+
+
+class State(StrEnum):
+    ABSENT = "absent"
+    INTACT = "intact"
+    CORRUPT = "corrupt"
+    LOCKED = "locked"
+    TOO_NEW = "too new"
+    UNREADABLE = "unreadable"  # its content is unknown: no permission, or a link to a missing volume
+
+
+@dataclass(slots=True, kw_only=True)
+class Database:
+    """A store, or a bbolt file."""
+
+    path: Path
+    state: State = State.ABSENT
+    error: str = ""
+    is_bolt: bool = False
+    has_checksums: bool = False
+    store_id: bytes = b""  # empty if unknown; a corrupt store may still show it
+    index: int = 0  # of the last applied entry
+    term: int = 0  # of that entry; etcd 3.4 stores none
+    revision: int = 0
+    newest: KeyValue | None = None  # the last write
+    member_ids: set[int] = field(default_factory=set)  # removed ones, too
+    cluster_records: dict[Bucket, dict[bytes, bytes]] = field(default_factory=dict)  # members and versions
+
+    @property
+    def is_intact(self) -> bool:
+        return self.state == State.INTACT
+
+    @property
+    def is_just_restored(self) -> bool:
+        return self.is_bolt and self.term == RESTORE_TERM
+
+
+@dataclass(slots=True, kw_only=True)
+class Log:
+    """The WAL, and the `.snap` file that it continues."""
+
+    state: State = State.ABSENT
+    error: str = ""
+    id_file: IdFile = IdFile()
+    member_id: int = 0
+    cluster_id: int = 0
+    hard_state: HardState = field(default_factory=HardState)
+    recorded: list[WalSnapshot] = field(default_factory=list)  # the committed snapshots, oldest first
+    snapshot: Snapshot = field(default_factory=Snapshot)  # the newest of them with a readable file
+    start: WalSnapshot = field(default_factory=WalSnapshot)  # that one; the last, if the log lacks the entries between
+    entries: list[Entry] = field(default_factory=list)  # after `start`
+    as_read: reader.Log | None = None  # lets a start open the log without reading it again
+
+    @property
+    def is_intact(self) -> bool:
+        return self.state == State.INTACT
+
+    @property
+    def store_id(self) -> bytes:
+        return self.id_file.store_id
+
+    @property
+    def last_index(self) -> int:
+        return self.start.index + len(self.entries)
+
+    @property
+    def last_term(self) -> int:
+        return self.entries[-1].term if self.entries else self.start.term
+
+    @property
+    def restore_index(self) -> int:
+        """The snapshot of a restore, or 0. Such a log begins at index 1, too, but lacks all that was restored."""
+        return next((each.index for each in self.recorded if each.term == RESTORE_TERM), 0)
+
+    @property
+    def is_just_restored(self) -> bool:
+        return self.restore_index > 0 and self.hard_state.term == RESTORE_TERM
+
+    def find_term(self, index: int) -> int | None:
+        if self.start.index < index <= self.last_index:
+            return self.entries[index - self.start.index - 1].term
+        return None
+
+    def find_member_ids(self) -> set[int]:
+        changes = [ConfChange.FromString(entry.data) for entry in self.entries if entry.type == ENTRY_CONF_CHANGE]
+        return {self.member_id, *self.snapshot.conf_state.voters, *(change.node_id for change in changes)}
+
+    def lacks_last_write(self, database: Database) -> bool:
+        """Return whether no entry up to the database's index has the key and the value of its last write."""
+        newest = database.newest
+        if newest is None:
+            return False
+        if not newest.key:  # the mark of --bump-revision
+            return True
+        key, value = PutRequest(key=newest.key).SerializeToString(), PutRequest(value=newest.value).SerializeToString()
+        applied = (entry.data for entry in reversed(self.entries) if entry.index <= database.index)
+        return not any(key in data and value in data for data in applied)
+
+
+@dataclass(slots=True, kw_only=True)
+class Facts:
+    data_dir: DataDir
+    database: Database  # `snap/db`, or the store of a release before 0.5
+    log: Log
+    second: Database | None = None  # `snap/db` beside such a store
+    received: Database | None = None  # the `.snap.db` of `log.snapshot`, if `database` is behind that
+    imported: Database | None = None  # `db.imported`, if `database` is absent
+    is_import_of_log: bool = False  # `imported` is provably the file that this log continues
+    snap_files: list[Path] = field(default_factory=list)  # all `.snap` and `.snap.db`
+    unrecorded: list[Path] = field(default_factory=list)  # `.snap` files after the last one that the log records
+    unrecorded_snapshot: Snapshot = field(default_factory=Snapshot)  # the newest readable one of them
+    has_unused_log: bool = False  # in `member/wal`, although --wal-dir names another place
+    auto_join_cluster_id: int = 0
+    fingerprint: Fingerprint = Fingerprint()
+
+    @property
+    def is_old_layout(self) -> bool:
+        return self.database.path != self.data_dir.db

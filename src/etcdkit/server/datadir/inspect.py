@@ -1,0 +1,201 @@
+"""Reads a data directory into `Facts`. No file is changed, and no fault of a file is raised: it becomes a `State`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from google.protobuf.message import DecodeError
+
+from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
+from etcdkit.pb.etcdserver_pb2 import Metadata
+from etcdkit.pb.kv_pb2 import KeyValue
+from etcdkit.server.datadir import old_layout
+from etcdkit.server.datadir.facts import Database, Facts, Log, State
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.snap_files import find_snapshot
+from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
+from etcdkit.storage.backend.checksums.blocks import ID_KEY
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.backend.salvage.walk import read_notes
+from etcdkit.storage.bolt.pages import BoltError, NotBolt
+from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.schema import buckets, meta
+from etcdkit.storage.schema.revisions import decode_revision
+from etcdkit.storage.snap.snapshotter import parse_snap_name, snap_db_file_name
+from etcdkit.storage.wal import WalSnapshot, valid_snapshot_entries
+from etcdkit.storage.wal.files import storage_errors
+from etcdkit.storage.wal.names import list_segments
+from etcdkit.storage.wal.reader import read_unlocked
+
+_CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
+
+
+def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True) -> Facts:
+    """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it."""
+    facts = Facts(data_dir=data_dir, database=Database(path=data_dir.db), log=Log())
+    try:
+        with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock():
+            facts.fingerprint = data_dir.fingerprint()
+            with _noting_fault(facts.log):
+                _read_log(data_dir, facts.log)
+            facts.database, facts.second = _find_databases(data_dir, facts.log)
+            if open_stores:
+                # After the move, the earlier release cannot open the store, so all checks come first.
+                read_store(facts.database, verify=verify or facts.is_old_layout)
+                _find_received(facts)
+            _read_other_files(facts)
+    except StorageError as error:
+        facts.database.state = facts.log.state = State.LOCKED if isinstance(error, InUse) else State.UNREADABLE
+        facts.database.error = facts.log.error = str(error)
+    return facts
+
+
+def open_reader(database: Database) -> StoreReader | BoltReader:
+    if database.is_bolt:
+        return BoltReader(database.path)
+    return StoreReader(database.path, has_checksums=database.has_checksums)
+
+
+def read_store(database: Database, *, verify: bool = False) -> None:
+    """Add what only LMDB can read to the facts of a store."""
+    if database.is_intact and not database.is_bolt:
+        with _noting_fault(database), StoreReader(database.path, has_checksums=database.has_checksums) as reader:
+            _read_content(database, reader)
+            if verify and database.has_checksums:
+                reader.verify()
+            elif verify:
+                for items in reader.iterate(buckets.NAMES[buckets.KEY]):
+                    for _, stored in items:
+                        KeyValue.FromString(stored)
+
+
+def find_store_file(data_dir: DataDir) -> Path | None:
+    """Return the file of a store in either layout, without any lock or check: its member may be running."""
+    if is_lmdb(data_dir.db):
+        return data_dir.db
+    old = old_layout.find_store(data_dir)
+    return old.path if old else None
+
+
+@contextmanager
+def _noting_fault(part: Database | Log) -> Iterator[None]:
+    try:
+        yield
+    except StoreDamaged as error:
+        part.state, part.error = State.CORRUPT, error.finding
+    except TooNew as error:
+        part.state, part.error = State.TOO_NEW, str(error)
+    except (DecodeError, ValueError) as error:
+        name = part.path if isinstance(part, Database) else "the log"
+        part.state, part.error = State.CORRUPT, f"{name} is corrupt: {error}"
+    except (StorageError, OSError) as error:
+        is_corrupt = isinstance(error, LogRefused | BoltError) and not isinstance(error.__cause__, OSError)
+        part.state, part.error = State.CORRUPT if is_corrupt else State.UNREADABLE, str(error)
+
+
+def _read_log(data_dir: DataDir, log: Log) -> None:
+    directory = str(data_dir.wal)
+    if not list_segments(directory):
+        return
+    log.id_file = read_id_file(data_dir.id_file)
+    log.recorded = valid_snapshot_entries(directory)
+    log.snapshot = find_snapshot(data_dir, [(each.term, each.index) for each in log.recorded])
+    log.start = WalSnapshot(log.snapshot.index, log.snapshot.term)
+    try:
+        log.as_read = read_unlocked(directory, log.start)
+    except LogRefused:
+        if not log.recorded or log.recorded[-1].index <= log.start.index:
+            raise
+        log.start = log.recorded[-1]
+        log.as_read = read_unlocked(directory, log.start)
+    contents = log.as_read.contents
+    ids = Metadata.FromString(contents.metadata)
+    log.member_id, log.cluster_id = ids.NodeID, ids.ClusterID
+    log.state, log.hard_state, log.entries = State.INTACT, contents.hard_state, contents.entries
+
+
+def _find_databases(data_dir: DataDir, log: Log) -> tuple[Database, Database | None]:
+    """Return the member's database, and a second one that it does not clearly replace."""
+    db, old = _read_file(data_dir.db), old_layout.find_store(data_dir)
+    if old is None:
+        return db, None
+    if db.state == State.ABSENT or not db.path.exists():
+        return old, None
+    if db.is_bolt:
+        is_new = bool(old.store_id) or log.is_just_restored  # early releases left the file there after its import
+    else:
+        is_new = not old.is_intact or db.path.samefile(old.path)  # only the cleanup after the move is left
+    return (db, None) if is_new else (old, db)
+
+
+def _read_file(path: Path) -> Database:
+    """Read a bbolt file, or the ID of a store."""
+    database = Database(path=path)
+    with _noting_fault(database), ExitStack() as stack:
+        for link in (path.parent, path):
+            if link.is_symlink() and not link.exists():
+                raise StorageError(f"{link} is a link to {link.readlink()}, which is missing. Mount that volume")
+        if is_lmdb(path):
+            database.state, database.has_checksums = State.INTACT, old_layout.has_checksums(path)
+            database.store_id = parse_id(read_notes(path).get(ID_KEY, b""))
+        elif path.exists() and path.stat().st_size:
+            try:
+                reader = stack.enter_context(BoltReader(path))
+            except NotBolt:
+                raise StoreDamaged(path, "it has no meta page of LMDB or bbolt") from None
+            database.is_bolt = True
+            _read_content(database, reader)
+            # Upstream leaves an empty database when it refuses to start.
+            database.state = State.INTACT if database.index or database.newest is not None else State.ABSENT
+    return database
+
+
+def _read_content(database: Database, reader: StoreReader | BoltReader) -> None:
+    found = database.cluster_records
+    for bucket in _CLUSTER_BUCKETS:
+        found[bucket] = {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}
+    database.index = meta.decode_u64(found[buckets.META].get(meta.CONSISTENT_INDEX))
+    database.term = meta.decode_u64(found[buckets.META].get(meta.TERM))
+    database.member_ids = {int(name, 16) for name in (*found[buckets.MEMBERS], *found[buckets.MEMBERS_REMOVED])}
+    # A compaction may have removed the newest revision, if that was a deletion.
+    compacted = found[buckets.META].get(meta.SCHEDULED_COMPACT_REVISION)
+    database.revision = decode_revision(compacted)[0] if compacted else 1
+    if last := reader.find_last(buckets.NAMES[buckets.KEY]):
+        database.revision = max(database.revision, decode_revision(last[0])[0])
+        database.newest = KeyValue.FromString(last[1])
+
+
+def _find_received(facts: Facts) -> None:
+    path = facts.data_dir.snap / snap_db_file_name(facts.log.snapshot.index)
+    if facts.database.index < facts.log.snapshot.index and path.exists():
+        facts.received = _read_file(path)
+        read_store(facts.received, verify=True)
+
+
+def _read_other_files(facts: Facts) -> None:
+    data_dir, log = facts.data_dir, facts.log
+    if facts.database.state == State.ABSENT and data_dir.imported_db.exists():
+        facts.imported = _read_file(data_dir.imported_db)
+        facts.is_import_of_log = is_import_of_log(data_dir, log)
+    facts.snap_files = sorted([*data_dir.snap.glob("*.snap"), *data_dir.snap.glob("*.snap.db")])
+    last = max(((each.term, each.index) for each in log.recorded), default=(0, 0))
+    later = {name: path for path in facts.snap_files if (name := parse_snap_name(path.name)) and name > last}
+    facts.unrecorded, facts.unrecorded_snapshot = list(later.values()), find_snapshot(data_dir, later)
+    default_wal = DataDir(data_dir.path).wal
+    if list_segments(str(default_wal)):
+        facts.has_unused_log = not (data_dir.wal.exists() and data_dir.wal.samefile(default_wal))
+    with suppress(FileNotFoundError, ValueError, KeyError, TypeError):  # --auto-join decides about a corrupt file
+        facts.auto_join_cluster_id = int(json.loads(data_dir.tickets.read_bytes())["cluster_id"], 16)
+
+
+def is_import_of_log(data_dir: DataDir, log: Log) -> bool:
+    """Return whether `db.imported`, which must exist, is provably the database that this log continues."""
+    if log.id_file.import_digest:
+        return digest_of_file(data_dir.imported_db) == log.id_file.import_digest
+    return old_layout.is_import_of(data_dir, log.store_id)

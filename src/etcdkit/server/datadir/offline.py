@@ -1,0 +1,69 @@
+"""How offline commands get at the data: from a directory, they read what a start would serve, or are refused."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+from etcdkit.base.invariant import StorageError
+from etcdkit.server.datadir import old_layout
+from etcdkit.server.datadir.decide import Plan, decide
+from etcdkit.server.datadir.facts import Database, Facts, State
+from etcdkit.server.datadir.inspect import inspect
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.offline import StoreReader
+from etcdkit.storage.backend.pages.file_format import is_lmdb
+from etcdkit.storage.backend.pages.page_file import PageFile
+from etcdkit.storage.backend.salvage.verified_salvage import read_verified
+from etcdkit.storage.backend.store_version import StoreFolder
+from etcdkit.storage.bolt.reader import BoltReader
+
+
+def plan_start(data_dir: DataDir) -> Plan:
+    """Inspect and decide. Raise Refusal."""
+    outcome = decide(inspect(data_dir))
+    if isinstance(outcome, Refusal):
+        raise outcome
+    return outcome
+
+
+def get_database(facts: Facts) -> Database:
+    """Return the database that a start would use. Raise StorageError.
+
+    The log may be absent: some commands have no --wal-dir.
+    """
+    outcome, database = decide(facts), facts.database
+    if isinstance(outcome, Refusal):
+        if outcome.reason != Reason.LOG_MISSING:
+            raise outcome
+        if database.state == State.CORRUPT:
+            raise Refusal(Reason.LOG_MISSING, f"{database.error}. {outcome}")
+    elif facts.log.is_intact and outcome.source is not database:
+        raise StorageError(
+            f"{database.path} is missing or out of date: start the member once, so that it makes a new one"
+        )
+    if not database.is_intact and not database.is_bolt:
+        raise StorageError(f"{facts.data_dir.path} is not the data directory of a member: it has no member/snap/db")
+    return database
+
+
+def find_database_folders(data_dir: DataDir) -> list[Path]:
+    """Return the directories in which a command that changes the database creates files."""
+    old = old_layout.find_store(data_dir)
+    # A link out of the data directory is not followed: its owner could have pointed it at any of root's files.
+    files = [file.resolve() for file in (data_dir.db, old.path if old else data_dir.db)]
+    return [file.parent for file in files if file.parent.is_relative_to(data_dir.member.resolve())]
+
+
+def open_file(path: Path) -> StoreReader | BoltReader:
+    """Open a snapshot, or a copy of a member's `db`. Raise StorageError."""
+    if not is_lmdb(path):
+        return BoltReader(path)
+    has_checksums = old_layout.has_checksums(path)
+    # A torn copy has pages of several commits, on which LMDB may crash.
+    with closing(StoreFolder(path, readonly=True)), closing(PageFile(path)) as file:
+        if has_checksums and not (file.roots and read_verified(file, file.roots[0], lambda *item: None).is_whole):
+            raise StoreDamaged(path, "records do not match their checksums, as in a copy made while the member ran")
+        return StoreReader(path, has_checksums=has_checksums)

@@ -1,0 +1,154 @@
+"""The layout of releases before 0.5, and the move from it. No other module knows these names.
+
+    member/store/current           JSON: the NUMBER in use (`generation`), and its schema: 1 has no checksums
+    member/store/NUMBER/data.mdb   the store; unfinished while a file `building` is beside it
+    member/store/marked            0.4: the store's ID. `snap/db` was gone when it was written, so such a file is new
+    member/snap/keys-are-in-store  0.4: that ID again
+    member/replaced-*/             a data directory with a store whose `snap` a script had replaced
+
+The move is one rename. Before it, the earlier release still opens the directory; after it, `clean_up` can be repeated.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from etcdkit.base.files import sync_directory
+from etcdkit.base.invariant import TooNew
+from etcdkit.server.datadir.facts import Database, State
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.store_id import is_same_id, read_id_file
+from etcdkit.storage.backend.store_version import check_schema, expects_checksums, mark_without_checksums
+from etcdkit.storage.wal.files import make_directory, storage_errors
+
+_STORE: Final = "store"
+_DATA: Final = "data.mdb"
+_POINTER: Final = "current"
+_STORE_MARK: Final = "marked"
+_SNAP_MARK: Final = "keys-are-in-store"
+_SCHEMA_WITHOUT_CHECKSUMS: Final = 1
+
+
+def find_store(data_dir: DataDir) -> Database | None:
+    """Return the store of an earlier release, without opening it. If it is CORRUPT, its path is a guess."""
+    folder = _find_folder(data_dir)
+    files = [file for file in sorted(folder.glob(f"[0-9]*/{_DATA}")) if not file.with_name("building").exists()]
+    store = Database(path=files[-1] if files else folder / _DATA, store_id=_read_id(folder), has_checksums=True)
+    try:
+        schema, store.path = _read_pointer(folder)
+        check_schema(store.path, schema)
+    except TooNew as error:
+        store.state, store.error = State.TOO_NEW, str(error)
+        return store
+    except ValueError as error:
+        store.state, store.error = State.CORRUPT, f"{folder / _POINTER} is corrupt: {error}"
+        return store if files else None
+    store.state, store.has_checksums = State.INTACT, schema != _SCHEMA_WITHOUT_CHECKSUMS
+    return store
+
+
+def has_checksums(file: Path) -> bool:
+    """Return whether a store in either layout must have checksums."""
+    if file.name == _DATA:
+        with suppress(ValueError):
+            return _read_pointer(file.parent.parent)[0] != _SCHEMA_WITHOUT_CHECKSUMS
+    return expects_checksums(file)
+
+
+def is_import_of(data_dir: DataDir, store_id: bytes) -> bool:
+    """Return whether 0.4 has used this `snap`, and so its `db.imported`, with the log of `store_id`."""
+    return is_same_id(read_id_file(data_dir.snap / _SNAP_MARK).store_id, store_id)
+
+
+def move_store(data_dir: DataDir, store: Database) -> None:
+    """Make the store `snap/db`. Raise OSError."""
+    folder = store.path.parent.parent
+    if folder != data_dir.member / _STORE:
+        retire_store(data_dir)
+    if not store.has_checksums:
+        mark_without_checksums(data_dir.db)
+    try:
+        store.path.rename(data_dir.db)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        # The link leads nowhere until the rename. It is relative, because a container may mount the directory anywhere.
+        data_dir.db.unlink(missing_ok=True)
+        target = folder.parent.resolve() / _STORE / data_dir.db.name
+        data_dir.db.symlink_to(os.path.relpath(target, data_dir.snap.resolve()))
+        sync_directory(data_dir.snap)
+        store.path.rename(target)
+    for changed in (data_dir.snap, folder, store.path.parent):
+        sync_directory(changed)
+
+
+def retire_store(data_dir: DataDir) -> Path | None:
+    """Keep a store that other data has replaced, for the rescue. Return its new data directory. Raise OSError."""
+    folder = data_dir.member / _STORE
+    if not any(folder.glob(f"*/{_DATA}")):
+        return None
+    prefix = time.strftime("replaced-%Y%m%dT%H%M%SZ-", time.gmtime())
+    aside = DataDir(Path(tempfile.mkdtemp(prefix=prefix, dir=data_dir.member)))
+    make_directory(str(aside.member))
+    folder.rename(aside.member / _STORE)
+    for changed in (aside.member, data_dir.member):
+        sync_directory(changed)
+    return aside.path
+
+
+def forget_snap(data_dir: DataDir) -> None:
+    """Stop tying `snap` to a store of the old layout."""
+    with suppress(FileNotFoundError):
+        (data_dir.snap / _SNAP_MARK).unlink()
+        sync_directory(data_dir.snap)
+
+
+def clean_up(data_dir: DataDir) -> None:
+    """Remove what is left after the move. A later finished version stays: it may be the only copy of some data."""
+    forget_snap(data_dir)
+    folder = data_dir.member / _STORE
+    with suppress(OSError, ValueError, KeyError, TypeError):
+        current = json.loads((folder / _POINTER).read_bytes())["generation"]
+        for version in folder.glob("[0-9]" * 8):
+            if int(version.name) <= current or (version / "building").exists():
+                _remove(version, (_DATA, f"{_DATA}-lock", "lock.mdb", "building"))
+    _remove(folder, (_STORE_MARK, "lock", _POINTER))
+
+
+def _remove(folder: Path, names: tuple[str, ...]) -> None:
+    with suppress(OSError):  # it may be a mount point, or hold other files
+        for name in names:
+            (folder / name).unlink(missing_ok=True)
+        folder.rmdir()
+
+
+def _find_folder(data_dir: DataDir) -> Path:
+    """0.4 moved the store aside if `snap` was not mounted yet. Then the one with the ID of `snap` is the right one."""
+    wanted = read_id_file(data_dir.snap / _SNAP_MARK).store_id
+    folders = [data_dir.member / _STORE, *sorted(data_dir.member.glob(f"replaced-*/member/{_STORE}"), reverse=True)]
+    return next((folder for folder in folders if wanted and is_same_id(wanted, _read_id(folder))), folders[0])
+
+
+def _read_id(folder: Path) -> bytes:
+    return read_id_file(folder / _STORE_MARK).store_id
+
+
+def _read_pointer(folder: Path) -> tuple[int, Path]:
+    """Return the schema and the file. Raise ValueError if the pointer is lost or wrong."""
+    with storage_errors(f"cannot read {folder / _POINTER}"):
+        if not (folder / _POINTER).exists():
+            raise ValueError("it is missing")
+        fields = json.loads((folder / _POINTER).read_bytes())
+    match fields:
+        case {"schema": int(schema), "generation": int(number)} if schema > 0:
+            file = folder / f"{number:08d}" / _DATA
+            if file.exists():
+                return schema, file
+    raise ValueError("it names no version that exists")

@@ -1,0 +1,28 @@
+"""Why a data directory cannot be served. The text names the cause, and ends with a command that helps, if one does."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from etcdkit.base.invariant import StorageError
+
+
+class Reason(StrEnum):
+    LOCKED = "locked"
+    TOO_NEW = "too new"
+    UNREADABLE = "unreadable"
+    MISMATCH = "mismatch"  # the files are of different members or timelines
+    LOG_MISSING = "log missing"
+    LOG_CORRUPT = "log corrupt"
+    LOG_BEHIND = "log behind"
+    SNAP_MISSING = "snap missing"
+    # With these three, the log is intact, and no sign says that it is of another store.
+    STORE_CORRUPT = "store corrupt"
+    STORE_MISSING = "store missing"
+    STORE_BEHIND = "store behind"
+
+
+class Refusal(StorageError):
+    def __init__(self, reason: Reason, text: str) -> None:
+        super().__init__(text)
+        self.reason = reason

@@ -1,0 +1,61 @@
+"""The random ID that ties a store to its log. One copy is in the store, the other in `wal/store-id`.
+
+Cluster and member IDs cannot do that: they follow from the flags, so a cluster that is made again has the same ones.
+The log gets its copy first. The file has up to three words:
+
+    ID [SHA-256 of the bbolt file that was imported for this log] [unlogged]
+"""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from etcdkit.storage.wal.files import storage_errors
+
+ID_DIGITS: Final = 32
+# Two random IDs agree in so many digits with a chance of 1 in 10^22. So a few flipped bits do not make another ID.
+_EQUAL_DIGITS_MIN: Final = 24
+_UNLOGGED: Final = b"unlogged"
+
+
+class IdFile(NamedTuple):
+    store_id: bytes = b""
+    import_digest: bytes = b""
+    has_unlogged_data: bool = False  # the log began beside a database with keys, so it cannot rebuild the store
+
+    def encode(self) -> bytes:
+        words = [self.store_id, self.import_digest, _UNLOGGED if self.has_unlogged_data else b""]
+        return b" ".join(filter(None, words))
+
+
+def read_id_file(path: Path) -> IdFile:
+    with storage_errors(f"cannot read {path}"):
+        content = path.read_bytes() if path.exists() else b""
+    words = content[ID_DIGITS:].split()
+    digest = next((word for word in words if word != _UNLOGGED), b"")
+    return IdFile(parse_id(content[:ID_DIGITS]), digest, _UNLOGGED in words)
+
+
+def make_id() -> bytes:
+    return secrets.token_hex(ID_DIGITS // 2).encode()
+
+
+def parse_id(stored: bytes) -> bytes:
+    """Return the ID, with "0" for each corrupt digit; nothing if too little of it is left."""
+    digits = b"0123456789abcdef"
+    if len(stored) != ID_DIGITS or sum(byte in digits for byte in stored) < _EQUAL_DIGITS_MIN:
+        return b""
+    return bytes(byte if byte in digits else digits[0] for byte in stored)
+
+
+def is_same_id(one: bytes, other: bytes) -> bool:
+    """An unknown ID is the same as no other."""
+    return sum(left == right for left, right in zip(one, other, strict=False)) >= _EQUAL_DIGITS_MIN
+
+
+def digest_of_file(path: Path) -> bytes:
+    with storage_errors(f"cannot read {path}"), path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest().encode()

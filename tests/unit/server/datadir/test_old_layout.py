@@ -1,0 +1,243 @@
+"""Directories that earlier releases wrote: the move is complete, or has not begun."""
+
+import errno
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from itertools import count, product
+from pathlib import Path
+
+import pytest
+
+from etcdkit.admin.advice import check_not_left_behind
+from etcdkit.base import system
+from etcdkit.base.invariant import StorageError
+from etcdkit.base.log import silent_logger
+from etcdkit.cli.etcdutl.command.hashkv import hash_file
+from etcdkit.cli.etcdutl.served_keys import open_keys
+from etcdkit.server.datadir.act import prepare_store
+from etcdkit.server.datadir.decide import Action, decide
+from etcdkit.server.datadir.inspect import inspect, open_reader
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.offline import plan_start
+from etcdkit.server.datadir.refusal import Reason
+from etcdkit.server.repair.rescue import rescue
+from tests.released.test_stored_data import unpack
+from tests.small_disk import MIB, small_disk
+from tests.unit.server.datadir.members import files_of, follow, read_keys, serve, shorten_logs, utl
+
+RELEASES = ("0.3.0", "0.4.0")
+KILLED_AT_A_STEP = """
+import logging, os, sys
+from etcdkit.server.datadir import act, layout, offline
+plan, steps = offline.plan_start(layout.DataDir.from_flags(sys.argv[1])), iter(range(1000))
+def kill(event, _):
+    if event in ("os.rename", "os.remove", "os.rmdir") and next(steps) == int(sys.argv[2]):
+        os.kill(os.getpid(), 9)
+sys.addaudithook(kill)
+act.prepare_store(plan, logging.getLogger())
+"""
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("released")
+    for release in RELEASES:
+        unpack(f"etcdkit-{release}", folder / "all")
+        shorten_logs((folder / "all/stopped.etcd").rename(folder / release))
+        shutil.rmtree(folder / "all")
+    return folder
+
+
+@pytest.fixture(params=RELEASES)
+def old(request, released, tmp_path):
+    return DataDir(shutil.copytree(released / request.param, tmp_path / "data"))
+
+
+only_0_4 = pytest.mark.parametrize("old", ["0.4.0"], indirect=True)
+
+
+def stored_keys(data_dir):
+    with open_keys(str(data_dir.path)) as reader:
+        return read_keys(reader)
+
+
+def assert_moves(data_dir, keys):
+    prepare_store(plan_start(data_dir), silent_logger())
+    plan = plan_start(data_dir)
+    assert plan.action == Action.OPEN and plan.source.has_checksums
+    assert plan.source.store_id == plan.facts.log.store_id != b""
+    with open_reader(plan.source) as reader:
+        assert read_keys(reader) == keys != []
+    assert [path.name for path in data_dir.member.glob("store/*") if not path.name.startswith("db")] == []
+
+
+def test_the_file_is_renamed_not_copied(old):
+    inode = plan_start(old).source.path.stat().st_ino
+    assert_moves(old, stored_keys(old))
+    assert old.db.stat().st_ino == inode and sorted(os.listdir(old.member)) == ["snap", "wal"]
+
+
+def test_a_refused_start_changes_nothing(old, tmp_path):
+    before = files_of(old.path)
+    with pytest.raises(StorageError, match="v2"):
+        serve(tmp_path, behave_as="3.6")
+    assert files_of(old.path) == before
+
+
+def test_offline_commands_keep_the_layout_and_the_schema(old):
+    before, keys = plan_start(old).source, stored_keys(old)
+    utl("defrag", f"--data-dir={old.path}")
+    for version in ("3.6", "3.5"):
+        utl("migrate", f"--data-dir={old.path}", f"--target-version={version}")
+    assert plan_start(old).source == before
+    assert_moves(old, keys)
+
+
+@pytest.mark.parametrize("old", ["0.3.0"], indirect=True)
+def test_a_kill_at_each_step(old, tmp_path):
+    keys = stored_keys(old)
+    for step in count():
+        copy = shutil.copytree(old.path, tmp_path / str(step))
+        code = subprocess.run([sys.executable, "-c", KILLED_AT_A_STEP, copy, str(step)]).returncode
+        assert_moves(DataDir(copy), keys)
+        if code != -signal.SIGKILL:
+            break
+    assert code == 0 and step > 5
+
+
+class PowerCuts:
+    """Before each sync, collects what a power cut can leave: any names that changed since their directory's sync.
+
+    The rename of the store is atomic, so its file keeps at least one name. test_migration.py cuts LMDB's commits.
+    """
+
+    def __init__(self, root):
+        self.root, self.images = root, set()
+        self.durable = self.read()
+
+    def read(self):
+        paths = [path for path in self.root.rglob("*") if not path.is_dir() and "lock" not in path.name]
+        return {path: path.readlink() if path.is_symlink() else path.read_bytes() for path in paths}
+
+    def sync(self, descriptor):
+        now = self.read()
+        names = sorted({*now, *self.durable})
+        choices = [
+            [now[name]] if name in now and name in self.durable else [None, (self.durable | now)[name]]
+            for name in names
+        ]
+        for contents in product(*choices):
+            image = {name: content for name, content in zip(names, contents, strict=True) if content is not None}
+            stores = [name for name in image if name.name in ("db", "data.mdb") and isinstance(image[name], bytes)]
+            if len(stores) == 1:
+                self.images.add(tuple(image.items()))
+        synced = {
+            name
+            for name in names
+            if name.parent.exists() and os.path.samestat(name.parent.stat(), os.fstat(descriptor))
+        }
+        self.durable = {name: content for name, content in self.durable.items() if name not in synced}
+        self.durable |= {name: content for name, content in now.items() if name in synced}
+
+    def write(self, image, target):
+        for name, content in image:
+            path = target / name.relative_to(self.root)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.symlink_to(content) if isinstance(content, Path) else path.write_bytes(content)
+        return DataDir(target)
+
+
+@pytest.mark.parametrize("is_other_file_system", [False, True])
+def test_a_power_cut_at_each_step(old, tmp_path, monkeypatch, is_other_file_system):
+    keys, cuts, rename = stored_keys(old), PowerCuts(old.path), Path.rename
+
+    def rename_within(source, target):
+        if is_other_file_system and ("store" in source.parts) != ("store" in target.parts):
+            raise OSError(errno.EXDEV, "Invalid cross-device link")
+        return rename(source, target)
+
+    monkeypatch.setattr(Path, "rename", rename_within)
+    with monkeypatch.context() as patch:
+        patch.setattr(system, "fsync", cuts.sync)
+        assert_moves(old, keys)
+        cuts.sync(sys.__stdout__.fileno())
+
+    assert len(cuts.images) > 4
+    for number, image in enumerate(cuts.images):
+        assert_moves(cuts.write(image, tmp_path / str(number)), keys)
+
+
+def test_a_store_on_another_file_system_stays_there(old, tmp_path):
+    keys, store = stored_keys(old), old.member / "store"
+    with small_disk(tmp_path / "disk", 32 * MIB) as disk:
+        store.symlink_to(shutil.move(store, disk.path))
+        assert_moves(old, keys)
+        utl("defrag", f"--data-dir={old.path}")
+        assert serve(tmp_path) == keys and old.db.samefile(disk.path / "store/db")
+    refusal = decide(inspect(old))
+    assert refusal.reason == Reason.UNREADABLE and "Mount that volume" in str(refusal)
+
+
+@pytest.mark.parametrize("content", [None, "", "[1]", '{"schema": 1}', '{"schema": 2, "generation": 9}'])
+def test_a_corrupt_pointer_is_refused_and_the_rescue_helps(old, tmp_path, content):
+    expected, pointer = hash_file(str(old.path), 0), old.member / "store/current"
+    pointer.unlink() if content is None else pointer.write_text(content)
+    refusal = decide(inspect(old))
+    assert refusal.reason == Reason.STORE_CORRUPT and str(pointer) in str(refusal)
+    follow(refusal)
+    assert hash_file(f"{old.path}.restored", 0) == expected
+
+
+@only_0_4
+@pytest.mark.parametrize("mark", ["store/marked", "snap/keys-are-in-store", "wal/store-id"])
+@pytest.mark.parametrize("bit", [0, 7])
+def test_a_flipped_bit_in_an_id_file_is_harmless(old, mark, bit):
+    keys, content = stored_keys(old), bytearray((old.member / mark).read_bytes())
+    content[5] ^= 1 << bit
+    (old.member / mark).write_bytes(content)
+    assert_moves(old, keys)
+
+
+def test_a_scripted_restore_replaces_the_old_store_which_stays_readable(old, tmp_path):
+    keys = stored_keys(old)
+    serve(tmp_path / "source", "restored")
+    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new")
+    for name in ("snap", "wal"):
+        shutil.rmtree(old.member / name)
+        (tmp_path / "new/member" / name).rename(old.member / name)
+
+    check_not_left_behind(str(old.db))
+    assert stored_keys(old) == serve(tmp_path) == ["restored"]
+    [aside] = old.member.glob("replaced-*")
+    with rescue(DataDir(aside), tmp_path / "scratch") as rescued:
+        assert read_keys(rescued.database) == keys
+
+
+@only_0_4
+def test_the_store_that_was_moved_aside_before_a_late_mount_is_taken(old):
+    keys = stored_keys(old)
+    shutil.copytree(old.member / "store", old.member / "replaced-1/member/store")
+    (old.member / "store/marked").write_text("0" * 32)
+    assert_moves(old, keys)
+
+
+def test_an_old_copy_over_a_moved_directory_is_refused(old, tmp_path):
+    shutil.copytree(old.path, tmp_path / "copy")
+    serve(tmp_path)
+    shutil.copytree(tmp_path / "copy", old.path, dirs_exist_ok=True)
+    assert "there are two databases" in str(decide(inspect(old)))
+    old.db.rename(tmp_path / "db")
+    assert_moves(old, stored_keys(DataDir(tmp_path / "copy")))
+
+
+def test_the_rescue_reads_the_version_that_the_pointer_names(old, tmp_path):
+    keys = stored_keys(old)
+    serve(tmp_path / "other", "abandoned")
+    (old.member / "store/00000099").mkdir()
+    (tmp_path / "other/data/member/snap/db").rename(old.member / "store/00000099/data.mdb")
+    with rescue(old, tmp_path / "scratch") as rescued:
+        assert read_keys(rescued.database) == keys
+    assert serve(tmp_path) == keys and (old.member / "store/00000099/data.mdb").exists()
