@@ -39,6 +39,22 @@ def test_a_place_that_is_left_goes_to_who_waited_longest() -> None:
     uvloop.run(scenario())
 
 
+def test_places_that_become_free_at_once_are_filled_over_several_turns():
+    async def scenario():
+        limiter = HandshakeLimiter(asyncio.get_running_loop(), limit=20)
+        visitors = [Visitor(limiter).come() for _ in range(40)]
+        for holder in visitors[:20]:
+            limiter.leave(holder)
+
+        counts = set()
+        for _ in range(10):
+            counts.add(sum(visitor.is_in.is_set() for visitor in visitors[20:]))
+            await asyncio.sleep(0)
+        assert counts == {0, 8, 16, 20}
+
+    uvloop.run(scenario())
+
+
 def test_who_holds_a_place_too_long_loses_it_while_others_wait() -> None:
     async def scenario() -> None:
         limiter = HandshakeLimiter(asyncio.get_running_loop(), limit=2)
