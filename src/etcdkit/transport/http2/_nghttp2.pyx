@@ -204,6 +204,8 @@ cdef int SOCKET_UNSENT_BYTES = 65536
 cdef size_t LITTLE_BYTES = 65536
 # Answers that may be added while a connection has too much unread data; then it is dropped. The last one is not counted.
 cdef size_t EXCESS_BYTES_MAX = 32 << 20
+# A member computes four large lists at once, and all may be for one connection.
+cdef size_t COUNTED_ANSWER_BYTES_MAX = 4 << 20
 # Header fields that a connection remembers from one call to the next: the default size of HPACK's table.
 cdef size_t KEPT_FIELDS_BYTES_MAX = 4096
 

@@ -194,7 +194,7 @@ cdef class Session:
         if queued_before <= self.endpoint.queued_bytes_max:
             self.excess_bytes = 0
         elif self.excess_bytes <= EXCESS_BYTES_MAX or queued_before <= self.endpoint.queued_bytes_max + EXCESS_BYTES_MAX:
-            self.excess_bytes += self.queued_bytes - queued_before
+            self.excess_bytes += min(self.queued_bytes - queued_before, COUNTED_ANSWER_BYTES_MAX)
         elif not self.closing and self.endpoint.server:
             self.abort("the peer does not read what it asked for")
 

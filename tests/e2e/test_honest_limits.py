@@ -1,0 +1,174 @@
+"""The heaviest honest use of each limit in docs/deploy/security.md, in the order of its table, by real clients."""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import selectors
+import socket
+import ssl
+import time
+from collections import Counter
+from contextlib import ExitStack, closing
+
+import grpc
+import pytest
+
+from etcdkit.pb import rpc_pb2 as pb
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference_cluster import start_reference_cluster
+
+OPEN_CALLS_MAX = 16_384
+MIB = 1 << 20
+# Without retries, grpcio cannot hide a refused call.
+OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0), ("grpc.max_receive_message_length", -1)]
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """Two members: while one is paused, all writes and linearizable reads wait."""
+    folder, binaries = tmp_path_factory.mktemp("limits"), [ours_binary("etcd")] * 2
+    flags = ["--election-timeout=10000"]
+    with start_reference_cluster(folder, 2, binaries=binaries, tls=True, flags=flags) as cluster:
+        yield cluster
+
+
+class Connection:
+    """One connection of grpcio."""
+
+    def __init__(self, channel):
+        self.put = channel.unary_unary("/etcdserverpb.KV/Put", pb.PutRequest.SerializeToString)
+        self.range_size = channel.unary_unary("/etcdserverpb.KV/Range", pb.RangeRequest.SerializeToString, len)
+        self.watch = channel.stream_stream(
+            "/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString
+        )
+
+
+@pytest.fixture
+def connection(cluster):
+    """A watch shows that the connection stays open throughout the test."""
+    credentials = grpc.ssl_channel_credentials(cluster.tls.authority.cert.read_bytes())
+    with grpc.secure_channel(cluster.members[0].endpoint, credentials, OPTIONS) as channel:
+        connection = Connection(channel)
+        events = connection.watch(iter([pb.WatchRequest(create_request={"key": b"end"})]), timeout=PATIENCE_SECONDS)
+        assert next(events).created
+        yield connection
+        connection.put(pb.PutRequest(key=b"end"), timeout=PATIENCE_SECONDS)
+        assert next(events).events
+
+
+@pytest.fixture
+def https(cluster):
+    endpoint, context = cluster.members[0].endpoint, cluster.tls.context()
+    with closing(http.client.HTTPSConnection(endpoint, context=context, timeout=PATIENCE_SECONDS)) as connection:
+        yield connection
+
+
+def start(method, request, count):
+    return [method.future(request, timeout=PATIENCE_SECONDS) for _ in range(count)]
+
+
+def failures(calls):
+    return Counter(call.details() for call in calls if call.exception())
+
+
+def test_a_burst_that_takes_many_turns_is_served(cluster, connection):
+    with cluster.members[0].running.paused():
+        calls = start(connection.range_size, pb.RangeRequest(key=b"k", serializable=True), 3000)
+
+    assert not failures(calls)
+
+
+def test_waiting_calls_are_no_protocol_violation(cluster, connection):
+    """grpcio sends window updates for each. They are also more than may be in progress."""
+    with cluster.members[1].running.paused():
+        calls = start(connection.put, pb.PutRequest(key=b"k", value=bytes(100)), 3000)
+        time.sleep(0.5)
+
+    assert not failures(calls)
+
+
+def test_all_waiting_calls_may_be_cancelled_again_and_again(cluster, connection):
+    with cluster.members[1].running.paused():
+        for _ in range(3):
+            calls = start(connection.range_size, pb.RangeRequest(key=b"k"), 1500)
+            time.sleep(0.2)
+            assert all([call.cancel() for call in calls])
+
+
+def test_more_uploads_than_a_member_may_hold_are_served(cluster, connection):
+    with cluster.members[0].running.paused():
+        calls = start(connection.range_size, pb.RangeRequest(key=bytes(70_000), serializable=True), 2500)
+
+    assert not failures(calls)
+
+
+def test_reads_and_writes_wait_behind_huge_lists(connection):
+    for number in range(60):
+        connection.put(pb.PutRequest(key=b"large/%d" % number, value=bytes(MIB)), timeout=PATIENCE_SECONDS)
+
+    writes = start(connection.put, pb.PutRequest(key=b"k"), 500)
+    lists = start(connection.range_size, pb.RangeRequest(key=b"large/", range_end=b"large0", serializable=True), 5)
+    writes += start(connection.put, pb.PutRequest(key=b"k"), 500)
+    reads = start(connection.range_size, pb.RangeRequest(key=b"k"), 4000)
+
+    assert not failures([*writes, *lists, *reads])
+    assert all(call.result() > 60 * MIB for call in lists)
+
+
+def test_calls_above_the_limit_of_open_calls_wait(cluster, connection):
+    with cluster.members[0].running.paused():
+        calls = start(connection.range_size, pb.RangeRequest(key=b"k", serializable=True), OPEN_CALLS_MAX + 500)
+
+    assert not failures(calls)
+
+
+def test_calls_with_large_metadata_are_served(connection):
+    metadata = [("baggage", "~" * 60_000)]
+    calls = [connection.put.future(pb.PutRequest(key=b"k"), PATIENCE_SECONDS, metadata) for _ in range(100)]
+
+    assert not failures(calls)
+
+
+def test_a_large_http1_request_in_small_chunks_is_served(https):
+    body = json.dumps({"key": "aw==", "value": base64.b64encode(bytes(1_500_000)).decode()}).encode()
+    chunks = (body[at : at + 64] for at in range(0, len(body), 64))
+
+    https.request("POST", "/v3/kv/put", chunks, {"Cookie": "x" * 60_000})
+
+    assert https.getresponse().status == 200
+
+
+def test_no_handshake_of_many_slow_clients_is_dropped(cluster):
+    """On a busy machine, all clients begin their handshake long before one of them goes on."""
+    context, address = cluster.tls.context(), ("127.0.0.1", cluster.members[0].running.port)
+    with ExitStack() as stack:
+        clients = []
+        with cluster.members[0].running.paused():
+            for _ in range(300):
+                plain = socket.create_connection(address)
+                client = context.wrap_socket(plain, server_hostname=address[0], do_handshake_on_connect=False)
+                clients.append(stack.enter_context(client))
+                client.setblocking(False)
+                with pytest.raises(ssl.SSLWantReadError):
+                    client.do_handshake()
+        with selectors.DefaultSelector() as selector:
+            for client in clients:
+                selector.register(client, selectors.EVENT_READ)
+            wait_until(lambda: len(selector.select(0)) == len(clients), "a response to each hello")
+
+        for client in clients:
+            client.settimeout(PATIENCE_SECONDS)
+            client.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+        assert {client.recv(12) for client in clients} == {b"HTTP/1.1 200"}
+
+
+def test_a_connection_of_a_pool_may_be_silent_for_longer_than_a_request_may_take(https):
+    https.connect()
+    time.sleep(11)
+
+    https.request("GET", "/version")
+
+    assert https.getresponse().status == 200
