@@ -7,6 +7,9 @@ ARGS ?=
 SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
+# The releases to which a rollback is tested.
+RELEASE_0_4_1 = 1663e98c
+RELEASE_0_3_0 = 98d4c3d0
 UNIT_TESTS = tests/unit --part=unit
 # The verdicts on certificates are slow, but they depend on the ssl module of each Python.
 NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
@@ -65,6 +68,9 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 ### More tests; CI runs the first three after `make check` and `make test`
 
 test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
+	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && \
+	ETCDKIT_OLD_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_3_0))" && \
+	export ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && \
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows

@@ -3,6 +3,7 @@
 python tools/environment.py lowest      each library at the lowest version that pyproject.toml admits
 python tools/environment.py coverage    every Python process records the lines that it runs
 python tools/environment.py newest      the newest Python on the PATH or in pyenv; exit code 3 if .venv has it already
+python tools/environment.py release REV etcdkit at that commit, without mypyc; prints the directory of its programs
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tempfile
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
@@ -38,7 +40,9 @@ def lowest_versions() -> list[str]:
 def create(folder: Path, python: str, requirements: Sequence[str]) -> None:
     subprocess.run([python, "-m", "venv", "--clear", folder], check=True)
     pip = [f"{folder}/bin/python", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
-    subprocess.run([*pip, *requirements], cwd=REPOSITORY, env=os.environ | {"ETCDKIT_PURE": "1"}, check=True)
+    subprocess.run(
+        [*pip, *requirements], cwd=REPOSITORY, env=os.environ | {"ETCDKIT_PURE": "1"}, stdout=sys.stderr, check=True
+    )
 
 
 def create_overlay(folder: Path, requirements: Sequence[str], at_start: str = "") -> None:
@@ -78,6 +82,23 @@ def create_newest(folder: Path) -> int:
     return 0
 
 
+def create_release(folder: Path, commit: str) -> None:
+    installed = folder / "installed"
+    if not installed.exists():
+        archive = (
+            shutil.which("git")
+            and subprocess.run(["git", "archive", commit], cwd=REPOSITORY, stdout=subprocess.PIPE, check=False).stdout
+        )
+        if not archive:
+            print(f"the git history lacks {commit}: the tests with that release are skipped", file=sys.stderr)
+            return
+        with tempfile.TemporaryDirectory() as source:
+            subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
+            create(folder, sys.executable, [f"{source}[server]"])
+        installed.touch()
+    print(folder / "bin")
+
+
 def main(words: list[str]) -> int:
     build = REPOSITORY / "build"
     match words:
@@ -90,6 +111,8 @@ def main(words: list[str]) -> int:
             create_overlay(build / "env-coverage", ["coverage>=7.10"], START_COVERAGE)
         case ["newest"]:
             return create_newest(build / "env-newest")
+        case ["release", commit]:
+            create_release(build / f"env-release-{commit}", commit)
         case _:
             print(__doc__, file=sys.stderr)
             return 2

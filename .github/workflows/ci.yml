@@ -28,6 +28,8 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # make test-rest installs earlier releases from the history.
+          fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"

@@ -94,9 +94,10 @@ def _runs(command: Sequence[str]) -> bool:
     return subprocess.run(command, capture_output=True, timeout=PATIENCE_SECONDS, check=False).returncode == 0
 
 
-def released_etcd() -> Path:
-    """Return the `etcd` of the previous etcdkit release, or skip the test."""
-    folder = os.environ.get("ETCDKIT_RELEASE_BIN")
+def released_etcd(release: str = "0.4.1") -> Path:
+    """Return the `etcd` of an earlier etcdkit release, or skip the test."""
+    variable = {"0.4.1": "ETCDKIT_RELEASE_BIN", "0.3.0": "ETCDKIT_OLD_RELEASE_BIN"}[release]
+    folder = os.environ.get(variable)
     if not folder:
-        pytest.skip("ETCDKIT_RELEASE_BIN does not name the programs of etcdkit 0.3.0")
+        pytest.skip(f"{variable} does not name the programs of etcdkit {release}; `make test-rest` sets it")
     return Path(folder).absolute() / "etcd"

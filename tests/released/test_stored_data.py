@@ -82,9 +82,10 @@ def test_it_opens_whole(unpacked: Path, tmp_path: Path, release: str, name: str)
 
 
 @pytest.mark.parametrize("name", ["killed.etcd", "3.7.etcd"])
-def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp_path, name):
-    previous = released_etcd()
-    unpack("etcdkit-0.3.0", tmp_path)
+@pytest.mark.parametrize(("release", "stored"), [("0.4.1", "etcdkit-0.4.0"), ("0.3.0", "etcdkit-0.3.0")])
+def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp_path, name, release, stored):
+    previous = released_etcd(release)
+    unpack(stored, tmp_path)
     converted, exported = tmp_path / name, tmp_path / "exported.etcd"
 
     def start(binary, data_dir):
@@ -101,8 +102,9 @@ def test_the_previous_release_refuses_a_converted_store_and_opens_its_export(tmp
 
     run(ours_binary("etcdutl"), "export-data-dir", exported, f"--data-dir={converted}")
 
-    with start(previous, exported) as member:
-        assert read_state(member) == expected
+    for binary in (previous, ours_binary("etcd")):
+        with start(binary, exported) as member:
+            assert read_state(member) == expected
 
 
 @pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])
