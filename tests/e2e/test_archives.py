@@ -127,7 +127,7 @@ def test_a_look_into_an_incremental_archive_says_that_it_lacks_keys(server, tmp_
     for words, warnings in ((["ls", full], 0), (["get", incremental, "new"], 1), (["diff", full, incremental], 1)):
         run(["snapshot", *words])
         assert capfd.readouterr().err.count("is incremental") == warnings
-    with pytest.raises(Exit, match="this is a folder"):
+    with pytest.raises(Exit, match="this is a directory"):
         run(["snapshot", "get", str(folder), "old"])
 
 

@@ -59,7 +59,7 @@ def warn_of_other_members(config: Config, members: Iterable[Member], log: loggin
     if urls != {PEER_URL_DEFAULT} and not urls <= {url for _, url in found}:
         log_warn(
             log,
-            "--initial-cluster names members that this member's data does not have; the data counts",
+            "--initial-cluster names members that this member's data does not have; the flag is ignored",
             initial_cluster=pairs_text(wanted),
             members=",".join(f"{name}={url}" for name, url in sorted(found)),
         )

@@ -39,5 +39,5 @@ RESTORE_FLAGS: Final = (
     CommandFlag("mark-compacted", BOOL, "false", "mark all history as compacted; with --bump-revision"),
     CommandFlag("name", STRING, "default", "which of --initial-cluster this member is"),
     SKIP_HASH_CHECK,
-    CommandFlag("wal-dir", STRING, "", "folder of the log to make, when not in --data-dir"),
+    CommandFlag("wal-dir", STRING, "", "directory of the log to make, when not in --data-dir"),
 )

@@ -18,14 +18,14 @@ GLOBAL_FLAGS: Final = (
     CommandFlag("write-out", STRING, "simple", "output format: fields, json, protobuf, simple or table", "w"),
 )
 DATA_DIR: Final = CommandFlag("data-dir", STRING, "", "data directory of the stopped member")
-WAL_DIR: Final = CommandFlag("wal-dir", STRING, "", "folder of its log, when not in --data-dir")
+WAL_DIR: Final = CommandFlag("wal-dir", STRING, "", "directory of its log, when not in --data-dir")
 REVISION_FLAG: Final = CommandFlag("revision", INT, "0", "as of this revision (0: the last one)")
 
-# Flags of `restore` whose argument is a folder of archives.
+# Flags of `restore` whose argument is a directory of archives.
 POINT_FLAGS: Final = (
-    CommandFlag("at", STRING, "", "from a folder of archives: the last state before this time (2026-01-31T12:00Z)"),
-    CommandFlag("revision", INT, "0", "from a folder of archives: the state at this revision (0: the last one)"),
-    CommandFlag("history", INT, "0", "from a folder of archives: this timeline, as numbered by `snapshot ls`"),
+    CommandFlag("at", STRING, "", "from a directory of archives: the last state before this time (2026-01-31T12:00Z)"),
+    CommandFlag("revision", INT, "0", "from a directory of archives: the state at this revision (0: the last one)"),
+    CommandFlag("history", INT, "0", "from a directory of archives: this timeline, as numbered by `snapshot ls`"),
 )
 
 # Our own: they look into archives.
@@ -41,7 +41,7 @@ ARCHIVE_COMMANDS: Final = (
     Command(
         "ls",
         "<filename> [prefix]",
-        "Lists the keys in a snapshot, or the timelines in a folder of archives",
+        "Lists the keys in a snapshot, or the timelines in a directory of archives",
         flags=(
             REVISION_FLAG,
             CommandFlag("long", BOOL, "false", "before each key: revision, version, size of the value, lease", "l"),
@@ -115,7 +115,7 @@ DIRECTORY_COMMANDS: Final = (
             DATA_DIR,
             WAL_DIR,
             CommandFlag("backup-dir", STRING, "", "data directory to make"),
-            CommandFlag("backup-wal-dir", STRING, "", "folder of the new log, when not in --backup-dir"),
+            CommandFlag("backup-wal-dir", STRING, "", "directory of the new log, when not in --backup-dir"),
             CommandFlag("with-v3", BOOL, "true", "copy the keys of the v3 API, too; if false, the member may run"),
         ),
         module="backup",

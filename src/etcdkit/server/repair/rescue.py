@@ -155,7 +155,7 @@ class _Work:
     ) -> None:
         data_dir = facts.data_dir
         self._database = facts.database
-        self.notes = [f"damaged log: {fault}" for fault in log.faults]
+        self.notes = [f"corrupt log: {fault}" for fault in log.faults]
         if not data_dir.wal.exists():
             self.notes.append(f"no log in {data_dir.wal}. If the member has a --wal-dir, repeat this with that log")
         self.missing: list[str] = []
@@ -382,7 +382,7 @@ class _Work:
         is_store_ahead = bool(self._base.unfinished) and self._log_end <= self._base.index
         is_at_snapshot = self._committed in {index for _, index in log.snapshots}
         if log.is_end_damaged or is_store_ahead or (self._log_end < self._committed and not is_at_snapshot):
-            self.missing.append(f"{after}: the log is damaged or lost")
+            self.missing.append(f"{after}: the log is corrupt or lost")
         elif not log.entries and not log.snapshots:
             self.missing.append(f"{after}: the log is lost")
         elif log.is_end_abrupt:
@@ -404,7 +404,7 @@ class _Work:
         others = len(voter_ids - {own_id}) if own_id else len(voter_ids) - 1
         if others > len(voter_ids) // 2:
             self.uncertain.append(
-                "later writes of the cluster: the other members were a majority without this one. "
+                "later writes of the cluster: the other members were a quorum without this one. "
                 "If several directories are left, compare their logs with `etcdutl inspect`"
             )
 
@@ -417,7 +417,7 @@ class _Work:
     def _name_suspects(self) -> None:
         self.uncertain += self._suspects[:_SUSPECTS_NAMED_MAX]
         if len(self._suspects) > _SUSPECTS_NAMED_MAX:
-            self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be damaged")
+            self.uncertain.append(f"each of {len(self._suspects) - _SUSPECTS_NAMED_MAX} more values may be corrupt")
         if names := ", ".join(buckets.NAMES[bucket].decode() for bucket in self._base.unverified):
             self.uncertain.append(f"records whose checksums are lost were taken as they are, in the buckets: {names}")
         if self._base.is_unproven:

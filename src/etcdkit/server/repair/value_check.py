@@ -19,7 +19,7 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, is_tombstone
 
-_DIFFERS: Final = "is damaged, or its key is: no request in the log wrote it"
+_DIFFERS: Final = "is corrupt, or its key is: no request in the log wrote it"
 
 
 class _Puts:

@@ -130,7 +130,7 @@ def test_a_changed_byte_in_a_value_is_named_or_said_to_be_unchecked(index, tmp_p
     path = tmp_path / "member/snap/db"
     path.write_bytes(path.read_bytes().replace(b"<%d><" % index, b"<%d>!" % index))
     _, rescued = look(tmp_path)
-    named = "the value of 'key10' at revision 50 is damaged, or its key is: no request in the log wrote it"
+    named = "the value of 'key10' at revision 50 is corrupt, or its key is: no request in the log wrote it"
     assert rescued.uncertain == [named] * (index == MIDDLE)
     assert any(note.startswith("values up to revision 20 cannot be compared") for note in rescued.notes)
 

@@ -43,7 +43,7 @@ def test_a_lost_log_is_named(tmp_path: Path) -> None:
     assert (count, has_v2) == (3, False)
     assert "If the member has a --wal-dir" in notes[0]
     assert missing == [
-        "what was written after raft index 3, if anything: the log is damaged or lost",
+        "what was written after raft index 3, if anything: the log is corrupt or lost",
         "writes of the v2 API after raft index 0, if there were any",
     ]
 

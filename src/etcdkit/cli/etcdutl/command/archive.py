@@ -91,7 +91,7 @@ def run_list(session: OfflineSession) -> None:
 
 def _list_histories(session: OfflineSession, folder: Path) -> None:
     if len(session.words) > 1 or session.flags.is_given("revision"):
-        raise Exit(BAD_ARGS, "a prefix and --revision need one archive, and this is a folder")
+        raise Exit(BAD_ARGS, "a prefix and --revision need one archive, and this is a directory")
     histories = _read_folder(folder)
     print("\n".join(list_folder(histories, with_archives=session.flags.boolean("long"))))
     print_error("".join(f"Warning: {gap}\n" for gap in list_gaps(histories)))
@@ -138,7 +138,7 @@ def run_diff(session: OfflineSession) -> None:
 
 def _open(path: str, revision: int = 0) -> Contents:
     if os.path.isdir(path):
-        raise AdminError("this is a folder: name one archive; `etcdutl snapshot ls --long` shows their revisions")
+        raise AdminError("this is a directory: name one archive; `etcdutl snapshot ls --long` shows their revisions")
     if is_incremental(path):
         print_error(safe_text(f"Warning: {path} is incremental: it lacks all keys that did not change in it") + "\n")
     return Contents(Path(path), revision)

@@ -38,7 +38,7 @@ def run(session: OfflineSession) -> None:
         with closing(sqlite3.connect("")) as sorter, closing(ProgressLine()) as progress:
             report = _measure(path, session.flags.string("wal-dir"), tally, sorter, progress)
     except (DecodeError, ValueError) as error:
-        raise Exit(ERROR, f"{path} has a damaged revision: {error}") from None
+        raise Exit(ERROR, f"{path} has a corrupt revision: {error}") from None
     except sqlite3.OperationalError as error:
         raise Exit(ERROR, f"cannot sort the keys in a temporary file (TMPDIR says where): {error}") from None
     print_report(report, session.format, has_history=True)
