@@ -17,7 +17,9 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import Action, Plan
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id
+from etcdkit.server.datadir.inspect import find_store_file
+from etcdkit.server.datadir.store_id import IdFile, digest_of_file, make_id, parse_id, read_id_file
+from etcdkit.storage.backend.checksums.blocks import ID_KEY
 from etcdkit.storage.backend.checksums.migration import add_checksums
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
@@ -29,8 +31,13 @@ from etcdkit.storage.wal.files import storage_errors
 def check_unchanged(facts: Facts, *, with_log: bool) -> None:
     """Raise StorageError if the files are no longer those that were inspected."""
     now, before = facts.data_dir.fingerprint(), facts.fingerprint
-    if now.database != before.database or (with_log and now.log != before.log):
-        raise StorageError(f"{facts.data_dir.path} has changed during the start, as after a late mount; start again")
+    is_same_store = now.database == before.database and find_store_file(facts.data_dir) == facts.store_file
+    if not is_same_store or (with_log and now.log != before.log):
+        raise _changed(facts)
+
+
+def _changed(facts: Facts) -> StorageError:
+    return StorageError(f"{facts.data_dir.path} has changed during the start, as after a late mount; start again")
 
 
 def prepare_store(plan: Plan, log: logging.Logger) -> None:
@@ -86,6 +93,10 @@ def _replace(plan: Plan, store: StoreFolder, log: logging.Logger) -> None:
 
 def _tie_to_log(plan: Plan, version: StoreVersion, log: logging.Logger) -> None:
     facts, data_dir = plan.facts, plan.facts.data_dir
+    stored_id = parse_id(version.read_note(ID_KEY))
+    is_other_store = stored_id and plan.action not in (Action.OPEN, Action.MOVE)  # a new store has no ID yet
+    if is_other_store or read_id_file(data_dir.id_file) != facts.log.id_file:
+        raise _changed(facts)
     # A restore that was copied over a directory leaves the old file beside its own log.
     known = IdFile() if facts.log.is_just_restored and plan.action == Action.IMPORT else facts.log.id_file
     digest = known.import_digest

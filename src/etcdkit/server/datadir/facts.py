@@ -131,6 +131,7 @@ class Facts:
     unrecorded_snapshot: Snapshot = field(default_factory=Snapshot)  # the newest readable one of them
     has_unused_log: bool = False  # in `member/wal`, although --wal-dir names another place
     auto_join_cluster_id: int = 0
+    store_file: Path | None = None  # see `find_store_file`
     fingerprint: Fingerprint = Fingerprint()
 
     @property

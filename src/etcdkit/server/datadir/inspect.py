@@ -41,7 +41,7 @@ def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True
     facts = Facts(data_dir=data_dir, database=Database(path=data_dir.db), log=Log())
     try:
         with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock():
-            facts.fingerprint = data_dir.fingerprint()
+            facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
             with _noting_fault(facts.log):
                 _read_log(data_dir, facts.log)
             facts.database, facts.second = _find_databases(data_dir, facts.log)

@@ -32,7 +32,7 @@ def plan_start(data_dir: DataDir) -> Plan:
 def get_database(facts: Facts) -> Database:
     """Return the database that a start would use. Raise StorageError.
 
-    The log may be absent: some commands have no --wal-dir.
+    The log may be absent: a --wal-dir need not be named.
     """
     outcome, database = decide(facts), facts.database
     if isinstance(outcome, Refusal):
@@ -47,6 +47,12 @@ def get_database(facts: Facts) -> Database:
     if not database.is_intact and not database.is_bolt:
         raise StorageError(f"{facts.data_dir.path} is not the data directory of a member: it has no member/snap/db")
     return database
+
+
+def get_database_to_rewrite(data_dir: DataDir) -> Database:
+    """For commands that keep all keys as they are. They have no --wal-dir, and `member/wal` may be an unused log."""
+    facts = inspect(data_dir)
+    return facts.database if facts.database.is_intact else get_database(facts)
 
 
 def find_database_folders(data_dir: DataDir) -> list[Path]:

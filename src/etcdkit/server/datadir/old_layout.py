@@ -112,6 +112,9 @@ def forget_snap(data_dir: DataDir) -> None:
 
 def clean_up(data_dir: DataDir) -> None:
     """Remove what is left after the move. A later finished version stays: it may be the only copy of some data."""
+    store = find_store(data_dir)
+    if store and store.is_intact and not store.path.samefile(data_dir.db):
+        return  # its volume has just been mounted
     forget_snap(data_dir)
     folder = data_dir.member / _STORE
     with suppress(OSError, ValueError, KeyError, TypeError):

@@ -17,9 +17,8 @@ from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.pb import raft_internal_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.datadir.facts import Database
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.offline import get_database
+from etcdkit.server.datadir.offline import get_database_to_rewrite
 from etcdkit.state.request.proposal import decode_entry_data
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.store_version import StoreFolder
@@ -135,7 +134,7 @@ def migrate(
 ) -> None:
     """Migrate the database; `log` gets level, text and fields. Raise MigrationRefused or StorageError."""
     with data_dir.lock():
-        database = get_database(inspect(data_dir))
+        database = get_database_to_rewrite(data_dir)
         current = detect_version(database.cluster_records[buckets.META])
         if current == target:
             log("info", "storage version up-to-date", {"storage-version": str(current)})

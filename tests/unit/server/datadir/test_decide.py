@@ -186,3 +186,10 @@ def test_inspect_shows_what_only_the_log_has(tmp_path, capfd):
 
     utl("inspect", data_dir.path, f"--wal-dir={tmp_path}/none")
     assert "start action: refuse\nstart reason: log missing\n" in capfd.readouterr().out
+
+
+def test_an_unused_log_stops_neither_a_start_nor_a_defragmentation(tmp_path):
+    data_dir, wal_dir = restore(tmp_path, "restored"), str(tmp_path / "log")
+    serve(tmp_path, "later", wal_dir=wal_dir)
+    utl("defrag", f"--data-dir={data_dir.path}")
+    assert serve(tmp_path, wal_dir=wal_dir) == ["restored", "later"]

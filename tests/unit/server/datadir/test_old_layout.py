@@ -241,3 +241,11 @@ def test_the_rescue_reads_the_version_that_the_pointer_names(old, tmp_path):
     with rescue(old, tmp_path / "scratch") as rescued:
         assert read_keys(rescued.database) == keys
     assert serve(tmp_path) == keys and (old.member / "store/00000099/data.mdb").exists()
+
+
+def test_a_volume_that_arrives_during_a_start_keeps_its_store(old, tmp_path):
+    before, plan = files_of(old.path), plan_start(DataDir(tmp_path / "point"))
+    (tmp_path / "point").symlink_to(old.path)
+    with pytest.raises(StorageError, match="as after a late mount"):
+        prepare_store(plan, silent_logger())
+    assert files_of(old.path) == before
