@@ -21,7 +21,7 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash campaign client-campaign backup-model damage rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -115,6 +115,9 @@ backup-model: dev     ## archives against a model, with restores, crashes and fu
 
 damage: dev           ## random corruption in the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
 	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/test_store_damage.py
+
+damage-cluster: dev   ## the same in a cluster under load, whose members must repair themselves, TRIALS times (default 200)
+	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-200} .venv/bin/python -m pytest -s tests/e2e/test_cluster_damage.py
 
 rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py

@@ -83,6 +83,7 @@ nav:
       - operate/failover.md
       - operate/upgrading.md
       - operate/backup.md
+      - operate/self-repair.md
       - operate/recovery.md
       - operate/monitoring.md
       - operate/traffic.md

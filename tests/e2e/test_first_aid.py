@@ -37,6 +37,7 @@ from tests.compat.both import Client
 from tests.compat.directories import look, write
 from tests.e2e import damage
 from tests.e2e.damage import Damage
+from tests.e2e.repairs import GATE_OFF
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import RunningEtcd, clean_environment, start_reference_etcd
@@ -241,7 +242,7 @@ def test_a_member_that_refuses_to_start_names_the_command(
     inflict: Damage, killed: tuple[Path, Values], tmp_path: Path
 ) -> None:
     data_dir = copy(killed, tmp_path, inflict)
-    server = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, wait=False)
+    server = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), data_dir=data_dir, flags=[GATE_OFF], wait=False)
     assert server.process.wait(PATIENCE_SECONDS) == 1
     last = (tmp_path / "default.log").read_text().splitlines()[-1]
     assert f"etcdutl snapshot restore {data_dir} --data-dir {data_dir}.restored" in last

@@ -18,6 +18,7 @@ import pytest
 from etcdkit.base.errors import EtcdError
 from etcdkit.storage.bolt.reader import BoltReader
 from tests.e2e.damage import SECTOR_BYTES, cut_off_unused_space
+from tests.e2e.repairs import GATE_OFF
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import read_page, start_reference_etcd
@@ -57,7 +58,7 @@ def call(member, path, **request):
 
 
 def start(folder):
-    flags = ["--bcrypt-cost=4", "--backend-batch-limit=1"]
+    flags = ["--bcrypt-cost=4", "--backend-batch-limit=1", GATE_OFF]
     member = start_reference_etcd(folder, binary=ours_binary("etcd"), flags=flags, wait=False)
 
     def is_serving_or_gone():

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
-from etcdkit.base.invariant import InvariantError, MemberRemoved, StorageError
+from etcdkit.base.invariant import EntriesLost, InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.processor import find_processor_fault
 from etcdkit.base.tasks import run_on_thread
@@ -41,6 +41,8 @@ from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
 from etcdkit.embed.open_server import open_server
+from etcdkit.embed.self_repair.context import RepairContext
+from etcdkit.embed.self_repair.start import SelfRepair
 from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -49,10 +51,8 @@ from etcdkit.embed.tls import MemberTls
 from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
-from etcdkit.server.datadir.decide import refuse_missing_log
-from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.decide import Plan, refuse_missing_log
 from etcdkit.server.datadir.mismatch import has_stale_tickets
-from etcdkit.server.datadir.offline import plan_start
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
 
@@ -69,6 +69,7 @@ class Etcd:
         self._loop = asyncio.get_running_loop()
         self._listeners = Listeners(config, log, self._loop)
         self._server: Server | None = None
+        self._self_repair: SelfRepair  # exists before the server does
         self._services: Services | None = None
         self._tracing: MemberTracing | None = None
         self._is_stopped = False
@@ -104,6 +105,8 @@ class Etcd:
             await self._start(tls)
         except BaseException as error:
             await self.stop()
+            if isinstance(error, EntriesLost):
+                raise self._self_repair.explain(error, self.server.member_id) from error
             if self.config.auto_join and isinstance(error, MemberRemoved):
                 # A failure, unlike in etcd: this command line is meant to give a working member at each start.
                 raise StartError(
@@ -155,6 +158,7 @@ class Etcd:
             warn_of_other_members(config, server.membership.get_members(), log)
         warn_of_open_v2(server, config)
         await self._listeners.listen_to_clients()
+        self._self_repair.on_serving(server)
         if config.auto_join:
             from etcdkit.embed.auto_join.start import become_voter, warn_of_unlisted
 
@@ -162,24 +166,27 @@ class Etcd:
             await become_voter(server, config, tls)
 
     async def _open_server(self, tls: MemberTls) -> Server:
-        data_dir = DataDir(self.config.data_path, self.config.wal_path)
-        plan = plan_start(data_dir)
+        self._self_repair = SelfRepair(RepairContext(self.config, self._log, tls, self._listeners))
+        return await self._self_repair.open(
+            lambda plan: self._find_identity(tls, plan),
+            lambda plan, identity: open_server(self.config, self._log, self._loop, identity, tls, plan),
+        )
+
+    async def _find_identity(self, tls: MemberTls, plan: Plan) -> Identity:
+        data_dir = plan.facts.data_dir
         if has_stale_tickets(plan.facts):
             data_dir.tickets.unlink(missing_ok=True)
             sync_directory(data_dir.member)
         if self.config.auto_join and plan.source.is_intact and not plan.facts.log.is_intact:
             raise refuse_missing_log(plan.facts)
-        identity = await self._find_identity(tls)
-        return open_server(self.config, self._log, self._loop, identity, tls, plan)
-
-    async def _find_identity(self, tls: MemberTls) -> Identity:
         if self.config.auto_join and not self.config.has_wal:
             # Imported here, as above: it needs the HTTP/1.1 server and the client.
             from etcdkit.embed.auto_join.start import find_place
 
             return await find_place(self.config, self._log, tls, self._listeners)
-        tickets = TicketFile(self.config.member_path).load() if self.config.has_wal else Tickets()
-        if self.config.auto_join and tickets.former_cluster:
+        file = TicketFile(self.config.member_path)
+        tickets = file.load() if self.config.has_wal else Tickets()
+        if self.config.auto_join and file.load_intact().former_cluster:
             from etcdkit.embed.auto_join.former_cluster import SecondCluster
 
             raise SecondCluster(tickets.former_cluster)
@@ -205,7 +212,8 @@ class Etcd:
 
     async def wait_failed(self) -> BaseException:
         """Wait until the member cannot or must not continue (MemberRemoved); return the reason."""
-        return await asyncio.shield(self.server.fatal)
+        error = await asyncio.shield(self.server.fatal)
+        return self._self_repair.explain(error, self.server.member_id) if isinstance(error, EntriesLost) else error
 
     async def stop(self) -> None:
         """Answer the requests in progress, end all other calls, sync everything, close the files. Idempotent."""
@@ -240,7 +248,10 @@ class Etcd:
         await server.stop()
         if services is not None:
             services.abort()
-        server.close()
+        try:
+            server.close()
+        finally:
+            self._self_repair.on_closed(server)
         if self._is_watching_callbacks:
             self._loop.set_exception_handler(self._previous_exception_handler)
         log_closed(self._log, self.config)

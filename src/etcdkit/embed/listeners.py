@@ -13,13 +13,15 @@ from __future__ import annotations
 import asyncio
 import functools
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
 
 from etcdkit.base.log import log_error, log_info
 from etcdkit.base.urls import Url, parse_url
 from etcdkit.embed.settings.config import Config
+from etcdkit.embed.tls import MemberTls
 from etcdkit.transport.listener import Listener
-from etcdkit.transport.mux import Mux
+from etcdkit.transport.mux import Mux, ProtocolServer
 
 
 class Listeners:
@@ -124,16 +126,24 @@ class Listeners:
             await listener.start()
             log_info(self._log, "serving peer traffic", address=parse_url(url).address)
 
-    async def listen_to_peers_early(self, muxes: Sequence[Mux]) -> None:
-        """Serve the peer ports with `muxes` before the member has a server, until `pause_peers`."""
-        first = len(self._config.listen_client_urls) + len(self._config.listen_client_http_urls)
+    @asynccontextmanager
+    async def serving_peers_early(self, http1: ProtocolServer, tls: MemberTls) -> AsyncIterator[None]:
+        """Serve the peer ports before the member has a server. The caller closes the connections of `http1`."""
+        config = self._config
+        muxes = [
+            Mux(loop=self._loop, http2=None, http1=http1, tls=tls.peer_server(url)) for url in config.listen_peer_urls
+        ]
+        first = len(config.listen_client_urls) + len(config.listen_client_http_urls)
         self._muxes[first : first + len(muxes)] = muxes
-        for listener in self._of_peers:
-            await listener.start()
-
-    def pause_peers(self) -> None:
-        for listener in self._of_peers:
-            listener.pause()
+        try:
+            for listener in self._of_peers:
+                await listener.start()
+            yield
+        finally:
+            for listener in self._of_peers:
+                listener.pause()
+            for mux in muxes:
+                mux.close()
 
     async def listen_to_clients(self) -> None:
         config, of_peers = self._config, self._of_peers

@@ -19,6 +19,7 @@ from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.embed.auto_join.survey import survey_route
+from etcdkit.embed.self_repair.donor import Donor
 from etcdkit.server.membership.leader_placement import RANK_PATH
 from etcdkit.server.membership.v2_agreement import V2_INDEX_PATH
 from etcdkit.server.server import Server
@@ -65,6 +66,7 @@ def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | No
             *lease_routes(server.leases.primary),
             *member_routes(handlers, server.log),
             survey_route(founders, token),
+            *(Donor(server).routes if server.settings.self_repair else ()),
             Route(RANK_PATH, tell_rank),
             Route(V2_INDEX_PATH, report_v2_index),
         ],

@@ -5,16 +5,20 @@ Upstream: etcdmain.notifySystemd.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import socket
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from etcdkit.base.log import log_error, log_info
 
 VARIABLE: Final = "NOTIFY_SOCKET"
 READY: Final = b"READY=1"
+# After a repair, the member verifies its new store and replays its log.
+EXTENSION_SECONDS: Final = 600
 
 
 def send_notification(message: bytes, environment: Mapping[str, str]) -> bool:
@@ -27,6 +31,24 @@ def send_notification(message: bytes, environment: Mapping[str, str]) -> bool:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
         sender.sendto(message, address)
     return True
+
+
+@contextmanager
+def extending_start() -> Iterator[None]:
+    """Keep systemd's TimeoutStartSec from ending the member during the block, and for some time after it."""
+    timer: asyncio.TimerHandle
+
+    def extend() -> None:
+        nonlocal timer
+        with suppress(OSError):
+            send_notification(b"EXTEND_TIMEOUT_USEC=%d" % (EXTENSION_SECONDS * 10**6), os.environ)
+        timer = asyncio.get_running_loop().call_later(EXTENSION_SECONDS / 10, extend)
+
+    extend()
+    try:
+        yield
+    finally:
+        timer.cancel()
 
 
 def notify_ready(log: logging.Logger, environment: Mapping[str, str] = os.environ) -> None:

@@ -12,7 +12,7 @@ from etcdkit.embed.auto_join.former_cluster import describe_members
 from etcdkit.embed.auto_join.grpc_client import GrpcClusterClient, read_password
 from etcdkit.embed.auto_join.newcomer import DiskChanged, Newcomer
 from etcdkit.embed.auto_join.promotion import wait_promoted
-from etcdkit.embed.auto_join.tickets import TicketFile
+from etcdkit.embed.auto_join.tickets import TicketFile, TicketStore
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -22,13 +22,14 @@ from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.bootstrap.url_match import wait_difference
 from etcdkit.server.server import Server
 from etcdkit.transport.http1.server import HttpServer
-from etcdkit.transport.mux import Mux
 
 # How often a member compares the cluster's members with its list.
 LIST_CHECK_SECONDS: Final = 1.0
 
 
-async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> Identity:
+async def find_place(
+    config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners, store: TicketStore | None = None
+) -> Identity:
     """Return the identity of a member without a log, once that is safe. Raise StartError or OSError."""
     members = parse_initial_cluster(config.initial_cluster)
     # The cluster knows a member by its URLs in the list, which may have names for the advertised addresses.
@@ -44,7 +45,7 @@ async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listen
     newcomer = Newcomer(
         identity,
         config,
-        store=TicketFile(config.member_path),
+        store=store or TicketFile(config.member_path),
         ask=tls.fetch,
         client=GrpcClusterClient(config, tls.client_settings, log),
         rng=random.SystemRandom(),
@@ -52,19 +53,15 @@ async def find_place(config: Config, log: logging.Logger, tls: MemberTls, listen
     )
     loop = asyncio.get_running_loop()
     http = HttpServer(newcomer.application, loop=loop)
-    muxes = [Mux(loop=loop, http2=None, http1=http, tls=tls.peer_server(url)) for url in config.listen_peer_urls]
     try:
-        await listeners.listen_to_peers_early(muxes)
-        return await newcomer.decide()
+        async with listeners.serving_peers_early(http, tls):
+            return await newcomer.decide()
     except DiskChanged:
         raise StartError(
             f"--auto-join: {config.member_path} has changed while the member waited, as when a volume is mounted late; "
             "start the member again"
         ) from None
     finally:
-        listeners.pause_peers()
-        for mux in muxes:
-            mux.close()
         http.abort()
 
 

@@ -21,6 +21,7 @@ from typing import Final, Protocol
 from etcdkit.base import system
 from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
+from etcdkit.base.invariant import StorageError
 
 FILE_NAME: Final = "auto-join.json"
 
@@ -48,7 +49,14 @@ class TicketFile:
         self._path = member_path / FILE_NAME
 
     def load(self) -> Tickets:
-        """Return the tickets. A damaged file counts as none, which is safe: without a ticket, no id is taken."""
+        """Return the tickets. A corrupt file counts as none, which is safe: without a ticket, no id is taken."""
+        try:
+            return self.load_intact()
+        except StorageError:
+            return Tickets()
+
+    def load_intact(self) -> Tickets:
+        """Raise StorageError if the file is corrupt: it may have said that this member must not serve."""
         try:
             record = json.loads(self._path.read_bytes())
             return Tickets(
@@ -59,8 +67,13 @@ class TicketFile:
                 int(record.get("cluster_id", "0"), 16),
                 str(record.get("former_cluster", "")),
             )
-        except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
+        except (FileNotFoundError, NotADirectoryError):
             return Tickets()
+        except (ValueError, KeyError, TypeError):
+            raise StorageError(
+                f"{self._path} is corrupt, so this member does not know whether it has bootstrapped a second cluster. "
+                "If its log has never said so, delete the file"
+            ) from None
 
     def save(self, tickets: Tickets) -> None:
         folder = self._path.parent

@@ -19,10 +19,9 @@ import dataclasses
 import logging
 from collections.abc import Mapping
 
-from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.embed.settings.config import Config
-from etcdkit.embed.settings.errors import StartError
+from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.embed.settings.initial_cluster import check_members, has_duplicate_url, pairs_text, parse_initial_cluster
 from etcdkit.server.bootstrap.join_cluster import JoinRefused, is_bootstrapped, join
 from etcdkit.server.bootstrap.new_cluster import plan_members
@@ -91,7 +90,7 @@ async def _of_new_cluster(config: Config, cluster: Cluster, log: logging.Logger,
     identity = _identity(config, cluster)
     new_cluster = identity.new_cluster()
     if await is_bootstrapped(new_cluster.members, new_cluster.member_id, ask):
-        raise StartError(f"member {format_id(new_cluster.member_id)} has already been bootstrapped")
+        raise AlreadyBootstrapped(new_cluster.member_id)
     if not config.has_discovery_service:
         return identity
     from etcdkit.embed.discovery.discovery import join_discovered_cluster

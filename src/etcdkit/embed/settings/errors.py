@@ -4,6 +4,7 @@ ConfigError               a setting is invalid, or contradicts another one
   AdvertiseUrlsUnset      ... the one case that etcd reports twice
   NotSupportedYet         the settings are valid, but not supported here
 StartError                the settings are valid, but do not fit the machine or the cluster
+  AlreadyBootstrapped     ... because an empty member has an ID that has run before
   DiscoveryFailed         ... as found by a discovery service
 ShadowedVariable          a flag and its variable are both given
 """
@@ -32,6 +33,12 @@ class NotSupportedYet(ConfigError):
 
 class StartError(Exception):
     """`str()` is the error."""
+
+
+class AlreadyBootstrapped(StartError):
+    def __init__(self, member_id: int) -> None:
+        super().__init__(f"member {member_id:x} has already been bootstrapped")
+        self.member_id = member_id
 
 
 class DiscoveryFailed(StartError):

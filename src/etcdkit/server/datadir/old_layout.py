@@ -54,6 +54,11 @@ def find_store(data_dir: DataDir) -> Database | None:
     return store
 
 
+def is_expected(data_dir: DataDir) -> bool:
+    """Return whether the store should be in `member/store`, which may be a volume of its own."""
+    return os.path.lexists(data_dir.member / _STORE) or (data_dir.snap / _SNAP_MARK).exists()
+
+
 def has_checksums(file: Path) -> bool:
     """Return whether a store in either layout must have checksums."""
     if file.name == _DATA:

@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 
+from etcdkit.base.invariant import StorageError
 from etcdkit.embed.auto_join.grpc_client import read_password
 from etcdkit.embed.auto_join.survey import NoReply, ask_peer
 from etcdkit.embed.auto_join.tickets import FILE_NAME, TicketFile, Tickets, give_up_ticket
@@ -65,6 +66,8 @@ def test_a_damaged_ticket_counts_as_none(tmp_path, content):
     (tmp_path / FILE_NAME).write_bytes(content)
 
     assert TicketFile(tmp_path).load() == Tickets()
+    with pytest.raises(StorageError, match="second cluster"):
+        TicketFile(tmp_path).load_intact()
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,1 @@
+"""What a member does by itself about corrupt or lost files. Begin with start.py."""

@@ -1,0 +1,96 @@
+"""Repairs a corrupt or missing store before the member starts: from its own log, or else from a peer."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+
+from etcdkit.base.log import log_warn
+from etcdkit.embed.auto_join.steps import MustWait, repeat
+from etcdkit.embed.sd_notify import extending_start
+from etcdkit.embed.self_repair import files
+from etcdkit.embed.self_repair.context import RepairContext
+from etcdkit.embed.self_repair.download import Download, NoDonors
+from etcdkit.embed.self_repair.lost_log import build_waiting_app
+from etcdkit.embed.self_repair.receiver import Inbox, RepairPort
+from etcdkit.pb.raft_values import Message
+from etcdkit.server.datadir import old_layout
+from etcdkit.server.datadir.facts import Facts, State
+from etcdkit.storage.rescue_command import rescue_command
+from etcdkit.storage.snap import Snapshotter
+from etcdkit.transport.http1.server import HttpServer
+from etcdkit.transport.peer import PeerIdentity, PeerNetwork
+
+
+async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_wait: bool = True) -> bool:
+    """Return whether the next attempt to start finds other files. Raise MemberRemoved, StorageError or OSError."""
+    if not facts.log.is_intact or not context.may_repair(_find_obstacle(facts)):
+        return False
+    log_warn(context.log, "self-repair: the store is corrupt or missing", error=cause)
+    record = context.record.load()
+    applied_index = max(facts.database.index, record.applied_index if context.is_store_suspect() else 0)
+    with extending_start(), facts.data_dir.lock():
+        # A log that ends before the store lacks writes. And it cannot correct a store that differs from the peers'.
+        may_rebuild = applied_index <= facts.log.last_index and not record.differs
+        if may_rebuild and (index := files.find_rebuild_index(facts)) is not None:
+            context.record.count_repair(time.time(), is_unchecked=True)
+            files.set_store_aside(facts, index)
+            log_warn(context.log, "self-repair: rebuilding the store from the WAL")
+            return True
+        try:
+            message, acknowledged_index = await _download(context, facts, may_wait=may_wait)
+        except (NoDonors, MustWait) as why:
+            log_warn(context.log, "self-repair: found no donor", reason=str(why))
+            return False
+    if max(applied_index, acknowledged_index) > facts.log.last_index:
+        # The snapshot would hide that the log was rolled back.
+        context.record.update(lost_id=facts.log.member_id)
+    assert message.snapshot is not None
+    context.record.count_repair(time.time(), is_unchecked=True)
+    files.install_snapshot(facts, message.snapshot, message.term)
+    context.record.update(differs=False)
+    log_warn(context.log, "self-repair: installed a peer's snapshot", snapshot_index=message.snapshot.index)
+    return True
+
+
+def _find_obstacle(facts: Facts) -> str:
+    database = facts.database
+    if database.state == State.ABSENT and (not facts.snap_files or old_layout.is_expected(facts.data_dir)):
+        return "a volume may be missing"
+    if database.is_bolt and facts.log.store_id:
+        return "the store was replaced by another file, as for a restore"
+    return ""
+
+
+async def _download(context: RepairContext, facts: Facts, *, may_wait: bool) -> tuple[Message, int]:
+    """Return the snapshot, and the highest index that a leader says this member has acknowledged."""
+    config, log, data_dir, loop = context.config, context.log, facts.data_dir, asyncio.get_running_loop()
+    Snapshotter(str(data_dir.snap)).remove_orphans()  # an interrupted download
+    identity = PeerIdentity(
+        member_id=facts.log.member_id,
+        cluster_id=facts.log.cluster_id,
+        peer_urls=config.initial_advertise_peer_urls,
+        server_version=config.behavior.version,
+    )
+    inbox = Inbox()
+    network = PeerNetwork(
+        loop=loop, identity=identity, receiver=inbox, snap_directory=str(data_dir.snap), logger=log, rng=random.Random()
+    )
+    others = HttpServer(build_waiting_app(None), loop=loop)
+    port = RepairPort(network, others=others)
+    attempt = Download(context, facts, port, inbox).attempt
+    rescue = rescue_command(data_dir.path, data_dir.separate_wal)
+    advice = f"If no member has a good store, stop all members and run: {rescue}"
+    try:
+        async with context.listeners.serving_peers_early(port, context.tls):
+            await inbox.wait_heartbeat(config.election_timeout_seconds)
+            if may_wait:
+                message = await repeat(attempt, log, "self-repair: waiting for a donor", advice=advice)
+            else:
+                message = await attempt()
+            return message, inbox.acknowledged_index
+    finally:
+        port.abort()
+        others.abort()
+        await network.close()

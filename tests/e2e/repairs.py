@@ -1,0 +1,90 @@
+"""Clusters and faults for the tests of self-repair."""
+
+import os
+import re
+
+from etcdkit.base.errors import EtcdError
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+from tests.reference import read_page
+from tests.reference_cluster import start_reference_cluster
+
+GATE_OFF = "--feature-gates=SelfRepair=false"
+INSTALLED = "self-repair: installed a peer's snapshot"
+REBUILT = "self-repair: rebuilding the store from the WAL"
+WAITING = "self-repair: waiting for a donor"
+FLAGS = ["--snapshot-count=10", "--strict-reconfig-check=false"]
+
+
+def start_cluster(tmp_path, size=3, *, others=(), flags=(), **options):
+    """The last members run the programs in `others`."""
+    binaries = [ours_binary("etcd")] * (size - len(others)) + list(others)
+    return start_reference_cluster(tmp_path, size, binaries=binaries, flags=[*FLAGS, *flags], **options)
+
+
+def store_of(member):
+    return member.data_dir / "member/snap/db"
+
+
+def old_store_of(member):
+    return member.data_dir / "member/corrupt/db"
+
+
+def forget_history(member):
+    """Reset its daily limit. With the sign of an import, it does not rely on its short WAL, and needs a peer."""
+    store_of(member).with_name("db.imported").write_text("old")
+    (member.data_dir / "member/self-repair.json").unlink(missing_ok=True)
+
+
+def truncate_store(member):
+    member.stop()
+    os.truncate(store_of(member), 10_000)
+
+
+def break_store(member):
+    truncate_store(member)
+    forget_history(member)
+
+
+def read_files(member):
+    files = [path for path in member.data_dir.rglob("*") if path.is_file() and not path.name.endswith("lock")]
+    return {path: hash(path.read_bytes()) for path in files}
+
+
+def put_keys(cluster, member, prefix, count=25):
+    with cluster.client(member) as client:
+        for number in range(count):
+            key = f"{prefix}/{number}".encode()
+            wait_until(lambda key=key: client.kv.put(key, b"value of " + key), ignoring=EtcdError)
+
+
+def read_keys(cluster, member, **options):
+    with cluster.client(member, timeout=5) as client:
+        found = wait_until(lambda: client.kv.get(b"", prefix=True, **options), ignoring=EtcdError)
+    return {kv.key: (kv.value, kv.mod_revision) for kv in found.kvs}
+
+
+def check_same_keys(cluster, count):
+    first, *others = [read_keys(cluster, member) for member in cluster.members]
+    assert len(first) == count and all(other == first for other in others)
+
+
+def start_until(member, text):
+    """Start the member, and wait until it logs the text once more."""
+    before = member.count(text)
+    member.start(wait=False)
+    wait_until(lambda: member.count(text) > before, member.running.log_tail, needs=member.running.process)
+
+
+def run_to_exit(member):
+    """Return the exit status and the log of one start."""
+    before = member.log_path.stat().st_size
+    member.start(wait=False)
+    code = member.running.process.wait(PATIENCE_SECONDS)
+    member.stop()
+    return code, member.log_path.read_bytes()[before:].decode()
+
+
+def count_repairs(member):
+    page = read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[1]
+    return int(re.search(rb"^etcdkit_self_repairs_total (\d+)", page, re.MULTILINE)[1])
