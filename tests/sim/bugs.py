@@ -41,6 +41,7 @@ from tests.sim.planting import (
     overtaken,
     rushing,
 )
+from tests.sim.repair_bugs import REPAIR_BUGS
 from tests.sim.server_bugs import SERVER_BUGS
 
 # -- raft
@@ -288,4 +289,5 @@ BUGS: dict[str, Bug] = {
     "an event is lost at catch-up": Bug(patch=Patch(Store, "changes_between", forget_an_event)),
     **SERVER_BUGS,
     **FAILOVER_BUGS,
+    **REPAIR_BUGS,
 }

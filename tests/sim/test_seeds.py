@@ -32,7 +32,7 @@ def test_no_seed_finds_a_fault() -> None:
             failures.append(describe_failure(outcome))
     assert not failures, "\n".join(failures[:3])
     # The worlds were bad enough to mean something.
-    for kind in ("crash", "pause", "cut", "storm", "slow", "install", "transfer", "propose", "event"):
+    for kind in ("crash", "pause", "cut", "storm", "slow", "install", "transfer", "propose", "event", "repair"):
         assert counts[kind] > SEEDS / 10, (kind, counts)
 
 

@@ -21,7 +21,7 @@ from collections.abc import Callable
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
-from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
+from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, HardState, Message
 from etcdkit.raft.constants import MSG_VOTE_RESP
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.storage import MemoryStorage
@@ -110,6 +110,12 @@ class SharedHistory:
         for led, leader in self._leaders.items():
             if leader == member and led > term:
                 raise InvariantError(f"{member} led term {led}, and starts again in term {term}")
+
+    def check_vote_kept(self, member: int, state: HardState) -> None:
+        """Check the vote that a member finds on its disk against the one that it has sent in that term."""
+        sent = self._votes.get((member, state.term), state.vote)
+        if sent != state.vote:
+            raise InvariantError(f"{member} voted in term {state.term} for {sent}, and starts with vote {state.vote}")
 
     def note_commits(self, raft: Raft) -> None:
         """Record and check a commit index. The leader reports it first: the other members learn it from the leader."""

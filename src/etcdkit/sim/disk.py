@@ -52,9 +52,12 @@ class Disk:
     def sync(self) -> None:
         self.segments[-1].sync()
 
+    def list_recorded(self) -> list[WalSnapshot]:
+        return committed_snapshots(self._load(self.segments), len(self.segments))
+
     def find_start(self) -> Snapshot:
         """Return the newest snapshot that has a file and a committed record in the WAL, or an empty one."""
-        notes = committed_snapshots(self._load(self.segments), len(self.segments))
+        notes = self.list_recorded()
         found = [self.snapshots[note.index] for note in notes if note.index in self.snapshots]
         return max(found, key=lambda snapshot: snapshot.index, default=Snapshot())
 

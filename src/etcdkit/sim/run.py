@@ -31,13 +31,16 @@ from etcdkit.sim.nemesis import Nemesis
 from etcdkit.sim.process import SimulatedProcess
 from etcdkit.sim.requests import ALL_KEYS, OK, Put, Range, Request, read_answer, to_proposal
 from etcdkit.sim.second_cluster import add_neighbour, found_again
+from etcdkit.sim.self_repair import RepairingCluster
 from etcdkit.sim.settings import (
     NEIGHBOUR,
     Settings,
     choose_settings,
     has_auto_join,
+    has_corrupt_stores,
     has_versions,
     with_auto_join,
+    with_corrupt_stores,
     with_versions,
 )
 from etcdkit.sim.trace import Trace
@@ -105,6 +108,8 @@ class Run:
             chosen = with_auto_join(chosen, random.Random(f"auto-join {seed}"))
         elif has_versions(seed):
             chosen = with_versions(chosen, random.Random(f"versions {seed}"))
+        elif has_corrupt_stores(seed):
+            chosen = with_corrupt_stores(chosen)
         self.settings = settings or chosen
         self.schedule = Schedule()
         self.trace = Trace(self.schedule)
@@ -125,7 +130,7 @@ class Run:
         return ""
 
     def _run(self) -> None:
-        cluster = self.cluster = (AutoJoinCluster if self.settings.auto_join else SimulatedCluster)(
+        cluster = self.cluster = self._choose_cluster()(
             self.settings, random.Random(self._rng.random()), self.schedule, self.trace, self._faults
         )
         self._add_clients(cluster)
@@ -155,6 +160,11 @@ class Run:
             if isinstance(cluster, AutoJoinCluster) and self.settings.second_cluster:
                 self.trace.add(0, self.settings.second_cluster)
                 (add_neighbour if self.settings.second_cluster == NEIGHBOUR else found_again)(cluster, rng)
+
+    def _choose_cluster(self) -> type[SimulatedCluster]:
+        if self.settings.auto_join:
+            return AutoJoinCluster
+        return RepairingCluster if self.settings.has_corrupt_stores else SimulatedCluster
 
     def _make_nemesis(self, cluster: SimulatedCluster, rng: random.Random) -> Nemesis:
         return AutoJoinNemesis(cluster, rng) if isinstance(cluster, AutoJoinCluster) else Nemesis(cluster, rng)

@@ -18,6 +18,8 @@ ALONE_SHARE: Final = 0.07
 AUTO_JOIN_EVERY: Final = 10
 # The seeds that end in this digit have upgrades and downgrades.
 VERSIONS_DIGIT: Final = 7
+# The seeds that end in this digit have corrupt stores.
+CORRUPTION_DIGIT: Final = 3
 
 FOUNDED_AGAIN: Final = "founded again"
 NEIGHBOUR: Final = "neighbour"
@@ -91,6 +93,7 @@ class Settings:
     avoiding_leadership: tuple[int, ...] = ()  # the members with --avoid-leadership
     slow_disk_handover_seconds: float = 0.0
     founding_versions: tuple[str, ...] = ()  # --behave-as of each first member; with them, the versions change
+    has_corrupt_stores: bool = False
     auto_join: bool = False  # the following count only with it
     later_machines: int = 0  # beyond the listed `members`
     has_twin: bool = False
@@ -182,6 +185,20 @@ def with_auto_join(settings: Settings, rng: random.Random) -> Settings:
         settings,
         has_late_volumes=rng.random() < 0.4 and not settings.loses_quorum,
         second_cluster=rng.choice(("", "", FOUNDED_AGAIN, FOUNDED_AGAIN, NEIGHBOUR)),
+    )
+
+
+def has_corrupt_stores(seed: int) -> bool:
+    return seed % 10 == CORRUPTION_DIGIT
+
+
+def with_corrupt_stores(settings: Settings) -> Settings:
+    """Return the settings of a run with self-repair. It needs restarts, and partitions for donors that lag."""
+    return replace(
+        settings,
+        has_corrupt_stores=True,
+        troubles=(*settings.troubles, CRASH, CRASH, PARTITION),
+        replay_seconds=min(1.0, settings.replay_seconds),
     )
 
 
