@@ -32,7 +32,7 @@ from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
-from etcdkit.server.datadir.facts import Database
+from etcdkit.server.datadir.facts import DatabaseFacts
 from etcdkit.server.datadir.inspect import find_store_file, inspect, open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database
@@ -159,7 +159,7 @@ def _find_fault(entry: Entry, with_v3: bool) -> IgnoredEntry | None:
     return None if with_v3 else IgnoredEntry(entry, "ignoring v3 raft entry")
 
 
-def _copy_database(source: Database, target: Path, snapshot: Snapshot) -> None:
+def _copy_database(source: DatabaseFacts, target: Path, snapshot: Snapshot) -> None:
     replaced: dict[bytes, list[Item]] = {buckets.NAMES[bucket]: [] for bucket in MEMBERSHIP_BUCKETS}
     with open_reader(source) as reader:
         if snapshot.index == 1:  # A database must not be older than the snapshot, even if it has applied nothing.

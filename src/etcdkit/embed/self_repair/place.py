@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.datadir.facts import Log
+from etcdkit.server.datadir.facts import LogFacts
 from etcdkit.state.members import Member
 from etcdkit.state.members.member import is_promotion
 from etcdkit.state.members.membership import read_members
@@ -33,7 +33,7 @@ def place_of_empty(identity: Identity) -> Place:
     return Place(cluster_id=cluster.cluster_id, member_id=cluster.member_id, last_index=0, members=cluster.members)
 
 
-def read_place(log: Log) -> Place:
+def read_place(log: LogFacts) -> Place:
     """Membership changes count even if they were refused or never committed; the peers correct that."""
     v2store = V2Store()
     if not log.snapshot.is_empty():

@@ -23,7 +23,7 @@ from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.decide import Plan, decide
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import inspect
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -54,7 +54,7 @@ class SelfRepair:
             facts = inspect(data_dir)
             try:
                 plan = decide(facts)
-                if isinstance(plan, Refusal):
+                if isinstance(plan, StartRefusal):
                     raise plan
                 identity = self._new_identity or await find_identity(plan)
                 if self._is_on and (await self._repair_suspect(facts) or await self._guard_id(facts, identity)):
@@ -65,14 +65,14 @@ class SelfRepair:
             except AlreadyBootstrapped as error:
                 self._record_lost(error.member_id)
                 raise StartError(f"{error}. {self._context.advise_replacement(error.member_id)}") from None
-            except (Refusal, StoreDamaged, BoltError) as error:
+            except (StartRefusal, StoreDamaged, BoltError) as error:
                 if not (self._is_on and await self._repair(facts, error)):
                     raise
 
     async def _repair(self, facts: Facts, error: StorageError) -> bool:
         from etcdkit.embed.self_repair.log_repair import drop_unneeded_segments
 
-        if not isinstance(error, Refusal):  # the attempt to open may have changed files
+        if not isinstance(error, StartRefusal):  # the attempt to open may have changed files
             return await self._repair_store(inspect(facts.data_dir), str(error), may_wait=True)
         if error.reason in (Reason.STORE_CORRUPT, Reason.STORE_MISSING):
             return await self._repair_store(facts, str(error), may_wait=True)

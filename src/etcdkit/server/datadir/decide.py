@@ -24,9 +24,9 @@ from typing import Final
 from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
-from etcdkit.server.datadir.facts import RESTORE_TERM, Database, Facts, State
+from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, State
 from etcdkit.server.datadir.mismatch import find_mismatch
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.members.versions import behavior_of
@@ -48,7 +48,7 @@ class Action(StrEnum):
 class Plan:
     facts: Facts
     action: Action
-    source: Database
+    source: DatabaseFacts
     snapshot: Snapshot  # raft starts from it; empty if there is none
 
     @property
@@ -71,7 +71,7 @@ class Plan:
         return is_first_start and self.snapshot.is_empty() and log.lacks_last_write(self.source)
 
 
-def decide(facts: Facts) -> Plan | Refusal:
+def decide(facts: Facts) -> Plan | StartRefusal:
     for row in (find_unusable, find_mismatch, _corrupt_log, _missing_log, _corrupt_database, _log_behind):
         if refusal := row(facts):
             return refusal
@@ -86,18 +86,18 @@ def decide(facts: Facts) -> Plan | Refusal:
     return Plan(facts, action, source, snapshot)
 
 
-def find_unusable(facts: Facts) -> Refusal | None:
+def find_unusable(facts: Facts) -> StartRefusal | None:
     for part in (facts.database, facts.log):
         if part.state in _UNUSABLE:
-            return Refusal(_UNUSABLE[part.state], part.error)
+            return StartRefusal(_UNUSABLE[part.state], part.error)
     return None
 
 
-def _corrupt_log(facts: Facts) -> Refusal | None:
+def _corrupt_log(facts: Facts) -> StartRefusal | None:
     return _refuse(facts, Reason.LOG_CORRUPT, facts.log.error) if facts.log.state == State.CORRUPT else None
 
 
-def _missing_log(facts: Facts) -> Refusal | None:
+def _missing_log(facts: Facts) -> StartRefusal | None:
     database = facts.database
     if facts.log.is_intact:
         return None
@@ -108,21 +108,21 @@ def _missing_log(facts: Facts) -> Refusal | None:
     return refuse_missing_log(facts) if has_data else None
 
 
-def refuse_missing_log(facts: Facts) -> Refusal:
+def refuse_missing_log(facts: Facts) -> StartRefusal:
     data_dir = facts.data_dir
     text = f"{data_dir.member} has data, but {data_dir.wal} has no log. Check --wal-dir and its volume first"
     if facts.database.state == State.ABSENT and not facts.imported:
         command = shlex.join(["mv", str(data_dir.member), f"{data_dir.member}.old"])
-        return Refusal(Reason.LOG_MISSING, f"{text}. To start without data, run: {command}")
+        return StartRefusal(Reason.LOG_MISSING, f"{text}. To start without data, run: {command}")
     text += ". To start without data, move the data directory away. Go on only if the log is lost"
     return _refuse(facts, Reason.LOG_MISSING, text)
 
 
-def _corrupt_database(facts: Facts) -> Refusal | None:
+def _corrupt_database(facts: Facts) -> StartRefusal | None:
     return _refuse(facts, Reason.STORE_CORRUPT, facts.database.error) if facts.database.state == State.CORRUPT else None
 
 
-def _log_behind(facts: Facts) -> Refusal | None:
+def _log_behind(facts: Facts) -> StartRefusal | None:
     database, log, later = facts.database, facts.log, facts.unrecorded_snapshot
     if not log.is_intact:
         return None
@@ -133,7 +133,7 @@ def _log_behind(facts: Facts) -> Refusal | None:
     # In a larger cluster, a crash leaves such a file of the leader's. Earlier releases have served beside one.
     is_own = len(later.conf_state.voters) == 1 and not later.conf_state.learners
     if is_own and later.index > log.last_index and not (log.is_just_restored or facts.is_old_layout):
-        return Refusal(
+        return StartRefusal(
             Reason.LOG_BEHIND,
             f"{facts.data_dir.snap} has a snapshot of index {later.index}, {end}. Check --wal-dir and its volume "
             f"first. If you put back older data on purpose, run: {shlex.join(['rm', *map(str, facts.unrecorded)])}",
@@ -141,7 +141,7 @@ def _log_behind(facts: Facts) -> Refusal | None:
     return None
 
 
-def _choose_source(facts: Facts) -> tuple[Action, Database] | None:
+def _choose_source(facts: Facts) -> tuple[Action, DatabaseFacts] | None:
     database, log, received, imported = facts.database, facts.log, facts.received, facts.imported
     needed = max(log.start.index, log.restore_index, int(log.id_file.has_unlogged_data))
     if database.is_intact and database.index >= needed:
@@ -151,13 +151,13 @@ def _choose_source(facts: Facts) -> tuple[Action, Database] | None:
     if received and received.is_intact:
         return Action.INSTALL, received
     if not needed and not (imported and log.lacks_last_write(imported)):
-        return Action.CREATE, Database(path=facts.data_dir.db)
+        return Action.CREATE, DatabaseFacts(path=facts.data_dir.db)
     if imported and imported.is_intact and facts.is_import_of_log and needed <= imported.index <= log.last_index:
         return Action.INSTALL, imported
     return None
 
 
-def _missing_database(facts: Facts) -> Refusal:
+def _missing_database(facts: Facts) -> StartRefusal:
     database, log = facts.database, facts.log
     if facts.received and facts.received.error:
         return _refuse(facts, _UNUSABLE.get(facts.received.state, Reason.STORE_CORRUPT), facts.received.error)
@@ -171,7 +171,7 @@ def _missing_database(facts: Facts) -> Refusal:
     return _refuse(facts, Reason.STORE_MISSING, cause)
 
 
-def _choose_snapshot(facts: Facts, source: Database) -> Snapshot | None:
+def _choose_snapshot(facts: Facts, source: DatabaseFacts) -> Snapshot | None:
     log = facts.log
     if not log.recorded or log.snapshot.index >= log.recorded[-1].index:
         return log.snapshot
@@ -191,5 +191,5 @@ def _choose_snapshot(facts: Facts, source: Database) -> Snapshot | None:
     return Snapshot(make_v2store(members, (), "").dump(), log.restore_index, RESTORE_TERM, conf_state_of(members))
 
 
-def _refuse(facts: Facts, reason: Reason, cause: str) -> Refusal:
-    return Refusal(reason, f"{cause}. {rescue_advice(facts.data_dir.path, facts.data_dir.separate_wal)}")
+def _refuse(facts: Facts, reason: Reason, cause: str) -> StartRefusal:
+    return StartRefusal(reason, f"{cause}. {rescue_advice(facts.data_dir.path, facts.data_dir.separate_wal)}")

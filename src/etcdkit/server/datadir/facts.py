@@ -30,7 +30,7 @@ class State(StrEnum):
 
 
 @dataclass(slots=True, kw_only=True)
-class Database:
+class DatabaseFacts:
     """A store, or a bbolt file."""
 
     path: Path
@@ -56,7 +56,7 @@ class Database:
 
 
 @dataclass(slots=True, kw_only=True)
-class Log:
+class LogFacts:
     """The WAL, and the `.snap` file that it continues."""
 
     state: State = State.ABSENT
@@ -105,7 +105,7 @@ class Log:
         changes = [ConfChange.FromString(entry.data) for entry in self.entries if entry.type == ENTRY_CONF_CHANGE]
         return {self.member_id, *self.snapshot.conf_state.voters, *(change.node_id for change in changes)}
 
-    def lacks_last_write(self, database: Database) -> bool:
+    def lacks_last_write(self, database: DatabaseFacts) -> bool:
         """Return whether no entry up to the database's index has the key and the value of its last write."""
         newest = database.newest
         if newest is None:
@@ -120,11 +120,11 @@ class Log:
 @dataclass(slots=True, kw_only=True)
 class Facts:
     data_dir: DataDir
-    database: Database  # `snap/db`, or the store of a release before 0.5
-    log: Log
-    second: Database | None = None  # `snap/db` beside such a store
-    received: Database | None = None  # the `.snap.db` of `log.snapshot`, if `database` is behind that
-    imported: Database | None = None  # `db.imported`, if `database` is absent
+    database: DatabaseFacts  # `snap/db`, or the store of a release before 0.5
+    log: LogFacts
+    second: DatabaseFacts | None = None  # `snap/db` beside such a store
+    received: DatabaseFacts | None = None  # the `.snap.db` of `log.snapshot`, if `database` is behind that
+    imported: DatabaseFacts | None = None  # `db.imported`, if `database` is absent
     is_import_of_log: bool = False  # `imported` is provably the file that this log continues
     snap_files: list[Path] = field(default_factory=list)  # all `.snap` and `.snap.db`
     unrecorded: list[Path] = field(default_factory=list)  # `.snap` files after the last one that the log records

@@ -14,7 +14,7 @@ from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.facts import Database, Facts, Log, State
+from etcdkit.server.datadir.facts import DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
@@ -38,7 +38,7 @@ _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, bucke
 
 def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True) -> Facts:
     """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it."""
-    facts = Facts(data_dir=data_dir, database=Database(path=data_dir.db), log=Log())
+    facts = Facts(data_dir=data_dir, database=DatabaseFacts(path=data_dir.db), log=LogFacts())
     try:
         with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock():
             facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
@@ -56,13 +56,13 @@ def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True
     return facts
 
 
-def open_reader(database: Database) -> StoreReader | BoltReader:
+def open_reader(database: DatabaseFacts) -> StoreReader | BoltReader:
     if database.is_bolt:
         return BoltReader(database.path)
     return StoreReader(database.path, has_checksums=database.has_checksums)
 
 
-def read_store(database: Database, *, verify: bool = False) -> None:
+def read_store(database: DatabaseFacts, *, verify: bool = False) -> None:
     """Add what only LMDB can read to the facts of a store."""
     if database.is_intact and not database.is_bolt:
         with _noting_fault(database), StoreReader(database.path, has_checksums=database.has_checksums) as reader:
@@ -84,7 +84,7 @@ def find_store_file(data_dir: DataDir) -> Path | None:
 
 
 @contextmanager
-def _noting_fault(part: Database | Log) -> Iterator[None]:
+def _noting_fault(part: DatabaseFacts | LogFacts) -> Iterator[None]:
     try:
         yield
     except StoreDamaged as error:
@@ -92,14 +92,14 @@ def _noting_fault(part: Database | Log) -> Iterator[None]:
     except TooNew as error:
         part.state, part.error = State.TOO_NEW, str(error)
     except (DecodeError, ValueError) as error:
-        name = part.path if isinstance(part, Database) else "the log"
+        name = part.path if isinstance(part, DatabaseFacts) else "the log"
         part.state, part.error = State.CORRUPT, f"{name} is corrupt: {error}"
     except (StorageError, OSError) as error:
         is_corrupt = isinstance(error, LogRefused | BoltError) and not isinstance(error.__cause__, OSError)
         part.state, part.error = State.CORRUPT if is_corrupt else State.UNREADABLE, str(error)
 
 
-def _read_log(data_dir: DataDir, log: Log) -> None:
+def _read_log(data_dir: DataDir, log: LogFacts) -> None:
     directory = str(data_dir.wal)
     if not list_segments(directory):
         return
@@ -120,7 +120,7 @@ def _read_log(data_dir: DataDir, log: Log) -> None:
     log.state, log.hard_state, log.entries = State.INTACT, contents.hard_state, contents.entries
 
 
-def _find_databases(data_dir: DataDir, log: Log) -> tuple[Database, Database | None]:
+def _find_databases(data_dir: DataDir, log: LogFacts) -> tuple[DatabaseFacts, DatabaseFacts | None]:
     """Return the member's database, and a second one that it does not clearly replace."""
     db, old = _read_file(data_dir.db), old_layout.find_store(data_dir)
     if old is None:
@@ -134,9 +134,9 @@ def _find_databases(data_dir: DataDir, log: Log) -> tuple[Database, Database | N
     return (db, None) if is_new else (old, db)
 
 
-def _read_file(path: Path) -> Database:
+def _read_file(path: Path) -> DatabaseFacts:
     """Read a bbolt file, or the ID of a store."""
-    database = Database(path=path)
+    database = DatabaseFacts(path=path)
     with _noting_fault(database), ExitStack() as stack:
         for link in (path.parent, path):
             if link.is_symlink() and not link.exists():
@@ -156,7 +156,7 @@ def _read_file(path: Path) -> Database:
     return database
 
 
-def _read_content(database: Database, reader: StoreReader | BoltReader) -> None:
+def _read_content(database: DatabaseFacts, reader: StoreReader | BoltReader) -> None:
     found = database.cluster_records
     for bucket in _CLUSTER_BUCKETS:
         found[bucket] = {key: value for items in reader.iterate(buckets.NAMES[bucket]) for key, value in items}
@@ -194,7 +194,7 @@ def _read_other_files(facts: Facts) -> None:
         facts.auto_join_cluster_id = int(json.loads(data_dir.tickets.read_bytes())["cluster_id"], 16)
 
 
-def is_import_of_log(data_dir: DataDir, log: Log) -> bool:
+def is_import_of_log(data_dir: DataDir, log: LogFacts) -> bool:
     """Return whether `db.imported`, which must exist, is provably the database that this log continues."""
     if log.id_file.import_digest:
         return digest_of_file(data_dir.imported_db) == log.id_file.import_digest

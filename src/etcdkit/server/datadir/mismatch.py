@@ -9,12 +9,12 @@ import shlex
 
 from etcdkit.base.ids import format_id
 from etcdkit.server.datadir.facts import RESTORE_TERM, Facts, State
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.store_id import is_same_id
 from etcdkit.storage.rescue_command import rescue_command
 
 
-def find_mismatch(facts: Facts) -> Refusal | None:
+def find_mismatch(facts: Facts) -> StartRefusal | None:
     rows = (
         _two_databases,
         _other_cluster,
@@ -31,7 +31,7 @@ def find_mismatch(facts: Facts) -> Refusal | None:
     if facts.database.is_intact:
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
         text += f". To make a new cluster from that database alone, run: {command}"
-    return Refusal(Reason.MISMATCH, text)
+    return StartRefusal(Reason.MISMATCH, text)
 
 
 def _two_databases(facts: Facts) -> str | None:

@@ -8,10 +8,10 @@ from pathlib import Path
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import Plan, decide
-from etcdkit.server.datadir.facts import Database, Facts, State
+from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
@@ -22,24 +22,24 @@ from etcdkit.storage.bolt.reader import BoltReader
 
 
 def plan_start(data_dir: DataDir) -> Plan:
-    """Inspect and decide. Raise Refusal."""
+    """Inspect and decide. Raise StartRefusal."""
     outcome = decide(inspect(data_dir))
-    if isinstance(outcome, Refusal):
+    if isinstance(outcome, StartRefusal):
         raise outcome
     return outcome
 
 
-def get_database(facts: Facts) -> Database:
+def get_database(facts: Facts) -> DatabaseFacts:
     """Return the database that a start would use. Raise StorageError.
 
     The log may be absent: a --wal-dir need not be named.
     """
     outcome, database = decide(facts), facts.database
-    if isinstance(outcome, Refusal):
+    if isinstance(outcome, StartRefusal):
         if outcome.reason != Reason.LOG_MISSING:
             raise outcome
         if database.state == State.CORRUPT:
-            raise Refusal(Reason.LOG_MISSING, f"{database.error}. {outcome}")
+            raise StartRefusal(Reason.LOG_MISSING, f"{database.error}. {outcome}")
     elif facts.log.is_intact and outcome.source is not database:
         raise StorageError(
             f"{database.path} is missing or out of date: start the member once, so that it makes a new one"
@@ -49,7 +49,7 @@ def get_database(facts: Facts) -> Database:
     return database
 
 
-def get_database_to_rewrite(data_dir: DataDir) -> Database:
+def get_database_to_rewrite(data_dir: DataDir) -> DatabaseFacts:
     """For commands that keep all keys as they are. They have no --wal-dir, and `member/wal` may be an unused log."""
     facts = inspect(data_dir)
     return facts.database if facts.database.is_intact else get_database(facts)

@@ -22,7 +22,7 @@ from typing import Final
 
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import TooNew
-from etcdkit.server.datadir.facts import Database, State
+from etcdkit.server.datadir.facts import DatabaseFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.store_id import is_same_id, read_id_file
 from etcdkit.storage.backend.store_version import check_schema, expects_checksums, mark_without_checksums
@@ -36,11 +36,11 @@ _SNAP_MARK: Final = "keys-are-in-store"
 _SCHEMA_WITHOUT_CHECKSUMS: Final = 1
 
 
-def find_store(data_dir: DataDir) -> Database | None:
+def find_store(data_dir: DataDir) -> DatabaseFacts | None:
     """Return the store of an earlier release, without opening it. If it is CORRUPT, its path is a guess."""
     folder = _find_folder(data_dir)
     files = [file for file in sorted(folder.glob(f"[0-9]*/{_DATA}")) if not file.with_name("building").exists()]
-    store = Database(path=files[-1] if files else folder / _DATA, store_id=_read_id(folder), has_checksums=True)
+    store = DatabaseFacts(path=files[-1] if files else folder / _DATA, store_id=_read_id(folder), has_checksums=True)
     try:
         schema, store.path = _read_pointer(folder)
         check_schema(store.path, schema)
@@ -72,7 +72,7 @@ def is_import_of(data_dir: DataDir, store_id: bytes) -> bool:
     return is_same_id(read_id_file(data_dir.snap / _SNAP_MARK).store_id, store_id)
 
 
-def move_store(data_dir: DataDir, store: Database) -> None:
+def move_store(data_dir: DataDir, store: DatabaseFacts) -> None:
     """Make the store `snap/db`. Raise OSError."""
     folder = store.path.parent.parent
     if folder != data_dir.member / _STORE:

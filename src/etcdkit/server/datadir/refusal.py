@@ -22,7 +22,7 @@ class Reason(StrEnum):
     STORE_BEHIND = "store behind"
 
 
-class Refusal(StorageError):
+class StartRefusal(StorageError):
     def __init__(self, reason: Reason, text: str) -> None:
         super().__init__(text)
         self.reason = reason

@@ -38,7 +38,7 @@ from etcdkit.server.datadir.facts import Facts, State
 from etcdkit.server.datadir.inspect import inspect, is_import_of_log, open_reader, read_store
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.datadir.snap_files import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
@@ -102,7 +102,7 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
 
 
 def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
-    """Return the states that the rescue may begin with. Raise Refusal if the database is not that of the log."""
+    """Return the states that the rescue may begin with. Raise StartRefusal if the database is not that of the log."""
     data_dir, database = facts.data_dir, facts.database
     is_store = is_lmdb(database.path)
     states: list[DatabaseState] = []
@@ -125,7 +125,7 @@ def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
             for state in states:
                 state.is_unproven = True
     if database.state == State.TOO_NEW:
-        raise Refusal(Reason.TOO_NEW, database.error)
+        raise StartRefusal(Reason.TOO_NEW, database.error)
     if refusal := find_mismatch(facts):
         raise refusal
     return states

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from etcdkit.base.behavior import BEHAVIORS
 from etcdkit.pb import raft_internal_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
-from etcdkit.server.datadir.facts import Database
+from etcdkit.server.datadir.facts import DatabaseFacts
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database_to_rewrite
 from etcdkit.state.request.proposal import decode_entry_data
@@ -102,13 +102,13 @@ def _version_of(entry: Entry) -> Version:
     return Version(3, 5) if proposal.kind >= _FIRST_OF_3_5 or proposal.kind == _AUTH_STATUS else Version(3, 0)
 
 
-def write_version(database: Database, target: Version) -> None:
+def write_version(database: DatabaseFacts, target: Version) -> None:
     """Make the database that of `target`, atomically. Raise StorageError."""
     value = target.stored.encode() if target > OLDEST else None
     (_change_file if database.is_bolt else _change_store)(database, value)
 
 
-def _change_store(database: Database, value: bytes | None) -> None:
+def _change_store(database: DatabaseFacts, value: bytes | None) -> None:
     backend = Backend.open(StoreFolder(database.path, has_checksums=database.has_checksums))
     try:
         if value is None:
@@ -120,7 +120,7 @@ def _change_store(database: Database, value: bytes | None) -> None:
         backend.close()
 
 
-def _change_file(database: Database, value: bytes | None) -> None:
+def _change_file(database: DatabaseFacts, value: bytes | None) -> None:
     items = dict(database.cluster_records[buckets.META])
     items.pop(meta.STORAGE_VERSION, None)
     if value is not None:

@@ -16,7 +16,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.cli.common.exits import Exit
 from etcdkit.cli.etcdutl.served_keys import open_keys
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.refusal import Reason, Refusal
+from etcdkit.server.datadir.refusal import Reason, StartRefusal
 from etcdkit.server.repair.rescue import rescue
 from tests.unit.server.datadir.members import SAME_MEMBER, files_of, follow, read_keys, serve, shorten_logs, utl
 
@@ -128,7 +128,7 @@ def test_one_history_is_served_or_the_advice_helps(originals, tmp_path, db, snap
 
     try:
         served = serve(folder, wal_dir=str(data_dir.wal))
-    except Refusal as refusal:
+    except StartRefusal as refusal:
         assert not must_serve(db, snap, wal) and not offline and files_of(folder) == before
         follow(refusal)
         if "etcdutl" in str(refusal):
@@ -147,7 +147,7 @@ def serve_after_advice(folder, data_dir):
     """A directory with two faults gets a second advice."""
     try:
         return serve(folder, wal_dir=str(data_dir.wal))
-    except Refusal as refusal:
+    except StartRefusal as refusal:
         assert refusal.reason == Reason.STORE_MISSING
         follow(refusal)
         return serve(folder, data_dir=f"{data_dir.path}.restored")

@@ -14,10 +14,10 @@ from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.decide import Action, Plan, decide
-from etcdkit.server.datadir.facts import Database, Facts
+from etcdkit.server.datadir.facts import DatabaseFacts, Facts
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.refusal import Refusal
+from etcdkit.server.datadir.refusal import StartRefusal
 from etcdkit.storage.schema import buckets, records
 
 Fields = dict[str, object]
@@ -59,7 +59,7 @@ def _describe_log(facts: Facts) -> Fields:
     return fields
 
 
-def _describe_store(store: Database) -> Fields:
+def _describe_store(store: DatabaseFacts) -> Fields:
     fields: Fields = {
         "path": str(store.path),
         "state": store.state,
@@ -78,8 +78,8 @@ def _describe_store(store: Database) -> Fields:
     return fields
 
 
-def _describe(outcome: Plan | Refusal) -> Fields:
-    if isinstance(outcome, Refusal):
+def _describe(outcome: Plan | StartRefusal) -> Fields:
+    if isinstance(outcome, StartRefusal):
         return {"action": "refuse", "reason": outcome.reason, "details": str(outcome)}
     first = "create an empty store" if outcome.action == Action.CREATE else f"{outcome.action} {outcome.source.path}"
     count = len(outcome.entries_after(outcome.applied_index))
