@@ -95,6 +95,13 @@ def created_and_version(history: History) -> tuple[int, int]:
     return created, offset + (len(history) - HEAD_BYTES) // RECORD_BYTES
 
 
+def describe_newest(history: History) -> tuple[int, int, int]:
+    """Return the creation revision, the modification revision and the version of a key that exists now."""
+    created, version = created_and_version(history)
+    modified: int = created if version == 1 else _unpack_main(history, -RECORD_BYTES)[0]
+    return created, modified, version
+
+
 def find_before(history: History, bound: bytes) -> bytes | None:
     """Return the put in force below `bound` (see bound_after); None if the key did not exist then."""
     if type(history) is bytes:

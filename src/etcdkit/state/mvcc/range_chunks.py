@@ -10,7 +10,7 @@ Rules
   * All chunks are read at the revision at which the range began; if compaction passes it, the stream ends with
     Compacted.
   * A chunk has at least one KeyValue, and at most CHUNK_BYTES plus one KeyValue.
-  * To sort or filter needs the whole range in memory: such requests have no chunks (api.v3.range_stream).
+  * As in etcd, requests that sort or filter have no chunks (api.v3.range_stream).
 
 Upstream: EtcdServer.rangeStream, of 3.7.
 """
@@ -21,8 +21,8 @@ from collections.abc import Generator
 from typing import Final
 
 from etcdkit.pb.rpc_pb2 import RangeRequest
-from etcdkit.state.mvcc.answer import Answer
-from etcdkit.state.mvcc.key_value import add_kvs, without_value
+from etcdkit.state.mvcc.answer import Answer, Steps
+from etcdkit.state.mvcc.key_value import add_kvs
 from etcdkit.state.mvcc.range_query import encode_tail
 from etcdkit.state.mvcc.read_view import ReadView
 from etcdkit.state.mvcc.store import Store
@@ -38,6 +38,8 @@ STEP_KEYS: Final = 1000
 # Records that are read before their sizes are checked. If large values follow small ones, some are read in vain: they
 # come in the next chunk.
 GROUP_RECORDS_MAX: Final = 16
+# A KeyValue besides its key and value: the length of the key, and four numbers.
+KEY_FIELDS_BYTES_MAX: Final = 50
 
 
 def chunk_steps(store: Store, request: RangeRequest) -> ChunkSteps:
@@ -58,7 +60,12 @@ def _kv_steps(
     limit = max(request.limit, 0)
     sent = 0
     chunk = b""  # kept until another one follows: the last chunk is returned, not yielded
-    for found in view.walk(request.key, request.range_end, revision, STEP_KEYS):
+    index = view.keyspace.index
+    for keys in view.walk_keys(request.key, request.range_end, revision, STEP_KEYS):
+        if request.keys_only:
+            found = [key for key in keys if index.get(key, revision) is not None]
+        else:
+            found = index.find_records(keys, revision)
         if not found:
             yield None
         at = 0
@@ -69,13 +76,16 @@ def _kv_steps(
                 taken_out, chunk = [chunk], b""
                 yield taken_out.pop()  # no reference stays here: the caller can free it
             wanted = min(len(found), at + limit - sent) if limit else len(found)
-            chunk, taken = _read_chunk(view, found[at:wanted], revision, keys_only=request.keys_only)
+            if request.keys_only:
+                chunk, taken = yield from _keys_chunk_steps(view, found[at:wanted], revision)
+            else:
+                chunk, taken = _read_chunk(view, found[at:wanted], revision)
             at += taken
             sent += taken
     return chunk, sent, False
 
 
-def _read_chunk(view: ReadView, records: list[bytes], revision: int, *, keys_only: bool) -> tuple[bytes, int]:
+def _read_chunk(view: ReadView, records: list[bytes], revision: int) -> tuple[bytes, int]:
     """Return one chunk of the first of `records`, and how many of them it holds."""
     kvs: list[bytes] = []
     size, group = 0, 1
@@ -83,9 +93,22 @@ def _read_chunk(view: ReadView, records: list[bytes], revision: int, *, keys_onl
         for kv in view.read_some(records[len(kvs) : len(kvs) + group], revision):
             if size >= CHUNK_BYTES:
                 break
-            kvs.append(without_value(kv, view.keyspace.keys_only_drops_lease) if keys_only else kv)
+            kvs.append(kv)
             size += len(kv)
         group = min(2 * group, GROUP_RECORDS_MAX)
+    return _encode_chunk(kvs)
+
+
+def _keys_chunk_steps(view: ReadView, keys: list[bytes], revision: int) -> Steps[tuple[bytes, int]]:
+    """Return one chunk of the first of `keys`, which exist, without their values; and how many of them it holds."""
+    count, size = 0, 0
+    while count < len(keys) and size < CHUNK_BYTES:
+        size += len(keys[count]) + KEY_FIELDS_BYTES_MAX
+        count += 1
+    return _encode_chunk((yield from view.keys_only_steps(keys[:count], revision, view.keyspace.keys_only_drops_lease)))
+
+
+def _encode_chunk(kvs: list[bytes]) -> tuple[bytes, int]:
     pieces: list[bytes] = []
     add_kvs(pieces, RANGE_KVS, kvs)
     return b"".join(pieces), len(kvs)

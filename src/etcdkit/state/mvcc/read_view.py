@@ -7,6 +7,9 @@ Compacted. It never returns a part.
 A range is a generator that yields only if more than a slice of work is left. So a small range is answered by the
 first step. Only `get` has a path of its own.
 
+A range needs memory for its response, not for what it skips: it selects keys by what the index knows, and then reads
+the values of the selected ones. A record that is read for another reason is dropped after its slice.
+
 Upstream: mvcc.TxnRead; mvcc/kvstore_txn.go, rangeKeys.
 """
 
@@ -18,13 +21,17 @@ from typing import Final
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.rpc_pb2 import RangeRequest
-from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, run_steps
-from etcdkit.state.mvcc.key_value import kvs_prefix
+from etcdkit.state.mvcc import key_history
+from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps
+from etcdkit.state.mvcc.index import shard_of
+from etcdkit.state.mvcc.key_value import add_kvs, encode_key_value, kvs_prefix, without_value
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail, has_filters
+from etcdkit.state.mvcc.tags import RANGE_KVS
 from etcdkit.storage.schema.buckets import KEY
 
 _COUNT_OF_ONE: Final = encode_tail(1, False)
+_SORT_BY_VALUE: Final = RangeRequest.VALUE
 
 
 class ReadView:
@@ -62,31 +69,66 @@ class ReadView:
     def range_steps(self, request: RangeRequest) -> Steps[Content]:
         """Answer a RangeRequest, yielding between slices."""
         revision = self.revision_of(request)
-        key, range_end = request.key, request.range_end
         content: Content
         if request.count_only:
-            content = encode_tail((yield from self.count_steps(key, range_end, revision)), False)
+            content = encode_tail((yield from self.count_steps(request.key, request.range_end, revision)), False)
         else:
-            query = RangeQuery(request, self.keyspace.keys_only_drops_lease)
-            limit = query.fetch_limit
-            step = min(limit or self.slice_kvs, self.slice_kvs)
-            if step != limit and range_end and self.keyspace.index.count_all(key, end_of(range_end)) > step:
-                yield  # before any work: the caller may let a large range wait, and start it again
-            records: list[bytes] = []
-            for found in self.walk(key, range_end, revision, step):
-                records += found
-                if 0 < limit <= len(records):
-                    break
-                if self.is_slice_full():
-                    yield
-            count = len(records)
-            if 0 < limit <= count:
-                del records[limit:]
-                count = yield from self.count_steps(key, range_end, revision)
-            stored = yield from self.read_steps(records, revision)
-            content = yield from query.steps(stored, count, self.slice_kvs)
+            content = yield from self._query_steps(request, revision)
         self.keyspace.counters.ranges += 1  # at the end: one that is started again counts once
         return content
+
+    def _query_steps(self, request: RangeRequest, revision: int) -> Steps[Content]:
+        key, range_end = request.key, request.range_end
+        query = RangeQuery(request)
+        drops_lease = self.keyspace.keys_only_drops_lease and request.sort_target != _SORT_BY_VALUE
+        step = min(query.fetch_limit or self.slice_kvs, self.slice_kvs)
+        if step != query.fetch_limit and range_end and self.keyspace.index.count_all(key, end_of(range_end)) > step:
+            yield  # before any work: the caller may let a large range wait, and start it again
+        pieces: list[bytes] = []
+        for keys in self.walk_keys(key, range_end, revision, step):
+            items = yield from self._select_steps(query, keys, revision, drops_lease)
+            if items:
+                add_kvs(pieces, RANGE_KVS, items if query.keys_only else (yield from self.read_steps(items, revision)))
+            if query.is_complete:
+                break
+            if len(keys) == step and self.is_slice_full():  # fewer keys are the last ones
+                yield
+        count = (yield from self.count_steps(key, range_end, revision)) if query.is_complete else query.seen
+        backwards = (yield from query.sorted_steps(self.slice_kvs)) if query.is_sorted else []
+        while backwards:
+            items = backwards[-self.slice_kvs :][::-1]
+            del backwards[-self.slice_kvs :]
+            add_kvs(pieces, RANGE_KVS, items if query.keys_only else (yield from self.read_steps(items, revision)))
+            if backwards:
+                yield
+        pieces.append(encode_tail(count, query.has_more))
+        return pack(pieces)
+
+    def _select_steps(
+        self, query: RangeQuery, keys: list[bytes], revision: int, drops_lease: bool
+    ) -> Steps[list[bytes]]:
+        """Give keys to the query; return what it selects: records, or for keys_only the finished KeyValues."""
+        if query.needs_values:
+            yield from self._rank_values_steps(query, self.keyspace.index.find_records(keys, revision), revision)
+            return []
+        if query.keys_only:
+            kvs = yield from self.keys_only_steps(keys, revision, drops_lease)
+            return query.add(kvs, kvs)
+        records = self.keyspace.index.find_records(keys, revision)
+        kvs = (yield from self.keys_only_steps(keys, revision, True)) if query.needs_kvs else []
+        return query.add(records, kvs)
+
+    def _rank_values_steps(self, query: RangeQuery, records: list[bytes], revision: int) -> Steps[None]:
+        at = 0
+        for stored in self._read_slices(records, revision):
+            for kv in stored:
+                query.add([without_value(kv) if query.keys_only else records[at]], [kv])
+                at += 1
+                self.spend(1, len(kv))
+                if self.is_slice_full():
+                    yield
+            if at < len(records):
+                yield
 
     def count_steps(self, key: bytes, range_end: bytes, revision: int) -> Steps[int]:
         """Count the keys of a range, without a walk if that is possible."""
@@ -126,18 +168,23 @@ class ReadView:
         self.keyspace.check_not_compacted(self.revision)
         return self.keyspace.index.get(key, self.revision)
 
-    def walk(self, key: bytes, range_end: bytes, revision: int, step: int) -> Iterator[list[bytes]]:
-        """Yield the records of a range at `revision`, of `step` keys at a time; a list may be empty."""
+    def walk_keys(self, key: bytes, range_end: bytes, revision: int, step: int) -> Iterator[list[bytes]]:
+        """Yield the keys that a range may have at `revision`, `step` at a time."""
         index = self.keyspace.index
         if range_end:
             for keys in index.walk(key, end_of(range_end), step):
                 self.keyspace.check_not_compacted(revision)
                 self.spend(len(keys), 0)
-                yield index.find_records(keys, revision)
+                yield keys
         # A walk also ends if compaction has removed all remaining keys.
         self.keyspace.check_not_compacted(revision)
-        if not range_end and (record := index.get(key, revision)) is not None:
-            yield [record]
+        if not range_end and index.get(key, revision) is not None:
+            yield [key]
+
+    def walk(self, key: bytes, range_end: bytes, revision: int, step: int) -> Iterator[list[bytes]]:
+        """Yield the records of a range at `revision`, of `step` keys at a time; a list may be empty."""
+        for keys in self.walk_keys(key, range_end, revision, step):
+            yield self.keyspace.index.find_records(keys, revision)
 
     def read(self, record: bytes) -> bytes:
         """Return the KeyValue of a record that the index knows."""
@@ -162,14 +209,59 @@ class ReadView:
     def read_steps(self, records: list[bytes], revision: int) -> Steps[list[bytes]]:
         """Return the KeyValues of all `records`."""
         stored: list[bytes] = []
-        count = self.slice_kvs
-        while len(stored) < len(records):
-            if stored:
-                yield
-            some = self.read_some(records[len(stored) : len(stored) + count], revision)
+        for some in self._read_slices(records, revision):
             stored += some
-            count = min(2 * len(some), self.slice_kvs)  # the cache looks at all records that it is asked for
+            if len(stored) < len(records):
+                yield
         return stored
+
+    def _read_slices(self, records: list[bytes], revision: int) -> Iterator[list[bytes]]:
+        at, count = 0, self.slice_kvs
+        while at < len(records):
+            some = self.read_some(records[at : at + count], revision)
+            at += len(some)
+            count = min(2 * len(some), self.slice_kvs)  # the cache looks at all records that it is asked for
+            yield some
+
+    # -- KeyValues without values
+
+    def keys_only_steps(self, keys: list[bytes], revision: int, drops_lease: bool) -> Steps[list[bytes]]:
+        """Return the KeyValues of those `keys` that exist at `revision`, without their values."""
+        self.keyspace.check_not_compacted(revision)
+        kvs: list[bytes] = []
+        gaps: list[int] = []  # where `kvs` has only a record so far
+        size = 0
+        for key in keys:
+            if size > SLICE_BYTES:  # keys can be as large as values
+                size = 0
+                yield
+                self.keyspace.check_not_compacted(revision)
+            size += len(key)
+            kv = self._encode_from_index(key, revision, drops_lease)
+            if kv is not None:
+                kvs.append(kv)
+            elif (record := self.keyspace.index.get(key, revision)) is not None:
+                gaps.append(len(kvs))
+                kvs.append(record)
+        filled = 0
+        for some in self._read_slices([kvs[at] for at in gaps], revision):
+            for stored in some:
+                kvs[gaps[filled]] = without_value(stored, drops_lease)
+                filled += 1
+            if filled < len(gaps):
+                yield
+        return kvs
+
+    def _encode_from_index(self, key: bytes, revision: int, drops_lease: bool) -> bytes | None:
+        """Return None if the key does not exist, or has changed after `revision`: memory has only its newest state."""
+        history = shard_of(self.keyspace.index.histories, key).get(key)
+        if history is None or key_history.is_deleted(history):
+            return None
+        created, modified, version = key_history.describe_newest(history)
+        if modified > revision:
+            return None
+        lease_id = 0 if drops_lease else shard_of(self.keyspace.lease_of, key).get(key, 0)
+        return encode_key_value(key, created, modified, version, b"", lease_id)
 
     # -- slices
 

@@ -218,14 +218,15 @@ def test_a_sliced_range_reads_as_of_its_beginning(tmp_path: Path) -> None:
         assert {kv.value for kv in response.kvs} == {b"old"}
 
 
-def test_a_sliced_range_is_told_when_compaction_overtakes_it(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("order", "slices"), [("NONE", 3), ("DESCEND", 6)])  # sorted, it reads after the walk
+def test_a_sliced_range_is_told_when_compaction_overtakes_it(tmp_path: Path, order: str, slices: int) -> None:
     with open_store(tmp_path) as store:
         for _ in range(2):
             for number in range(10):
                 store.put(b"%d" % number, b"")
-        steps = store.range_steps(RangeRequest(key=b"\0", range_end=b"\0", revision=11), slice_kvs=3)
-        for _ in range(6):
-            next(steps)  # the walk is over, records are being read
+        steps = store.range_steps(RangeRequest(key=b"\0", range_end=b"\0", revision=11, sort_order=order), slice_kvs=3)
+        for _ in range(slices):
+            next(steps)  # records are being read
         store.compact(20)
         finish_compaction(store)
 
