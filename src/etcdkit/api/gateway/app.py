@@ -9,6 +9,8 @@ Streams: each message of an answer is one line {"result":{...}}, written once th
 the requests are a stream too, they are JSON values one after the other. If the client disconnects, the call ends.
 
 Rules
+  * A large unary response is encoded only as fast as the client reads it. A stream's message is never split: some
+    clients parse each HTTP chunk by itself.
   * A unary request is read to its end, then its first value counts; so over a WebSocket it is never answered.
   * An invalid first request of a stream gets status 500 and code Unknown, that of any other call 400 and
     InvalidArgument; an invalid later one silently ends the requests. All as in etcd.
@@ -24,7 +26,7 @@ from typing import Final, TypeVar
 from starlette.types import Receive, Scope, Send
 
 from etcdkit.api.gateway.decode import DecodeOptions, encode_steps
-from etcdkit.api.gateway.encode import write_steps
+from etcdkit.api.gateway.encode import JsonEncoder, write_steps
 from etcdkit.api.gateway.exchange import Exchange, Gone, HttpExchange, WebSocketExchange
 from etcdkit.api.gateway.go_json import JsonError
 from etcdkit.api.gateway.origin import HttpOrigin
@@ -124,9 +126,13 @@ class JsonGateway:
                 stream.end()
                 await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
             return
-        answer = await _race(_within(timeout, self._methods.unary(rpc.path, message, origin)), exchange.wait_gone())
-        body = (await run_in_turns(write_steps(rpc.response, answer))).encode()
-        await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], body)
+        call = self._methods.unary_in_pieces(rpc.path, message, origin)
+        encoder = JsonEncoder(rpc.response, await _race(_within(timeout, call), exchange.wait_gone()))
+        first = await run_in_turns(encoder.chunk_steps())
+        if encoder.is_done:
+            await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], first)
+        else:
+            await _race(_respond_in_chunks(exchange, first, encoder), exchange.wait_gone())
 
     async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin) -> LocalStream:
         """Start a streaming call. Raise EtcdError; or Gone after the refusal is sent, in v2's form for streams."""
@@ -187,7 +193,7 @@ async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: f
                     is_started = True
                     await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
                 text = await run_in_turns(write_steps(rpc.response, message))
-                await exchange.write(b'{"result":' + text.encode() + b"}\n")
+                await exchange.write(b'{"result":' + text + b"}\n")
         if not is_started:  # the handler's headers come only with its end, if at all
             await exchange.start(200, [JSON_HEADER, GRPC_HEADER] if stream.is_started else [JSON_HEADER])
     except TimeoutError:
@@ -243,4 +249,13 @@ async def _settle(work: Awaitable[Result]) -> tuple[Result | None, Exception | N
 async def _respond(exchange: Exchange, status: int, headers: list[tuple[bytes, bytes]], body: bytes) -> None:
     await exchange.start(status, [*headers, (b"content-length", str(len(body)).encode())])
     await exchange.write(body)
+    await exchange.finish()
+
+
+async def _respond_in_chunks(exchange: Exchange, first: bytes, encoder: JsonEncoder) -> None:
+    await exchange.start(200, [JSON_HEADER, GRPC_HEADER])
+    await exchange.write(first)
+    while not encoder.is_done:
+        await asyncio.sleep(0)  # a write to a fast client never waits
+        await exchange.write(await run_in_turns(encoder.chunk_steps()))
     await exchange.finish()

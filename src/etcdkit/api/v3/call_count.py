@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 
+from etcdkit.state.mvcc.answer import Content, size_of
 from etcdkit.transport.http2._nghttp2 import Method
 
 
@@ -28,10 +29,10 @@ class CallCount:
             self._method.messages_received += 1
             self._method.bytes_received += len(message)
 
-    def sent(self, message: bytes) -> None:
+    def sent(self, message: Content) -> None:
         if self._method is not None:
             self._method.messages_sent += 1
-            self._method.bytes_sent += len(message)
+            self._method.bytes_sent += size_of(message)
 
     def ended(self, code: int) -> None:
         """The call has a status. Only the first one counts."""

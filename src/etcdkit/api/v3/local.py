@@ -26,6 +26,7 @@ from typing import Final, Protocol
 from etcdkit.api.v3.call_count import CallCount
 from etcdkit.base.errors import CANCELED, OK, UNKNOWN, EtcdError
 from etcdkit.base.invariant import InvariantError
+from etcdkit.state.mvcc.answer import Content, join
 from etcdkit.transport.grpc.call import StreamHandler
 from etcdkit.transport.grpc.refusals import unknown_method
 from etcdkit.transport.http2._nghttp2 import Method, StreamMethod, UnaryMethod
@@ -70,6 +71,10 @@ class LocalMethods:
 
     async def unary(self, path: bytes, message: bytes, origin: Origin) -> bytes:
         """Make one call and return the response message. Raise EtcdError."""
+        return join(await self.unary_in_pieces(path, message, origin))
+
+    async def unary_in_pieces(self, path: bytes, message: bytes, origin: Origin) -> Content:
+        """Like `unary`, but a large response is not joined. The list of its pieces belongs to the caller."""
         method = self._find(path)
         if isinstance(method, StreamMethod):  # a method that must know when its client disconnects
             with self.open(path, origin) as stream:
@@ -134,7 +139,7 @@ class LocalCall:
         self.user: object = None
         self.deadline: float | None = None
         self.closed = False
-        self.answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+        self.answer: asyncio.Future[Content] = asyncio.get_running_loop().create_future()
         self.origin = origin
 
     @property
@@ -166,7 +171,7 @@ class LocalCall:
 
     def respond(self, message: bytes | list[bytes]) -> None:
         if not (self.closed or self.answer.done()):
-            self.answer.set_result(message if isinstance(message, bytes) else b"".join(message))
+            self.answer.set_result(message if isinstance(message, bytes) else list(message))
 
     def fail(self, code: int, text: str) -> None:
         if not (self.closed or self.answer.done()):

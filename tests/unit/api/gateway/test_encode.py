@@ -12,7 +12,7 @@ from etcdkit.state.mvcc.answer import run_steps
 
 
 def write_message(schema, data):
-    return run_steps(write_steps(schema, data))
+    return run_steps(write_steps(schema, data)).decode()
 
 
 def test_names_order_and_kinds() -> None:
@@ -69,3 +69,15 @@ def test_a_long_response_is_written_whole_and_in_steps():
 
     assert len(list(write_steps(schema, data))) >= 100
     assert write_message(schema, data) == '{"kvs":[' + ",".join(['{"key":"Zm9v"}'] * 10_000) + '],"more":true}'
+
+
+@pytest.mark.parametrize("piece_bytes", [1, 2, 7, 300])
+def test_a_message_may_be_cut_anywhere(piece_bytes):
+    schema = schema_of(rpc_pb2.TxnResponse.DESCRIPTOR)
+    found = {"header": {}, "kvs": [{"key": b"foo", "value": bytes(range(200)), "lease": -1}] * 3, "count": 300}
+    data = rpc_pb2.TxnResponse(responses=[{"response_range": found}, {}, {"response_put": {}}]).SerializeToString()
+    pieces = [piece for at in range(0, len(data), piece_bytes) for piece in (data[at : at + piece_bytes], b"")]
+
+    assert write_message(schema, pieces) == write_message(schema, data)
+    with pytest.raises(InvariantError):
+        write_message(schema, [data[:piece_bytes]])
