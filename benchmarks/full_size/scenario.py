@@ -80,6 +80,8 @@ class KubernetesStore:
             deployment.leader.start(lambda: deployment.leader.status().leader)
             with BlockingChannel(deployment.leader.address) as channel:
                 deployment.past_revision = load(channel, pods)
+            deployment.leader.stop()
+            restart(deployment)  # frees the loader's memory, and removes its surplus of WAL files
             print(f"    {contender.value}: loaded in {time.monotonic() - begin:.1f} s", flush=True)
             by_step = {step: self._try_step(deployment, step) for step in steps}
         samples = {self.row_of(step).name: sample for step, sample in by_step.items()}
@@ -104,7 +106,7 @@ class KubernetesStore:
         if step.is_start:
             deployment.leader.stop()
             return _measure_usage(deployment, step)
-        if step in UNPAGED:  # its peak must not be what an earlier step has left
+        if step in UNPAGED[1:]:  # its peak must not be what the list before it has left
             deployment.leader.stop()
             restart(deployment)
         job = PodJob(address=deployment.leader.address, pods=deployment.pods, per_second=self.scale.updates_per_second)

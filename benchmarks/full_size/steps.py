@@ -172,7 +172,7 @@ UNPAGED: Final = (
     Step("gateway", "four JSON lists at a time", list_as_json, None),
     Step("list-all", "list without pages", list_pods, 0.6),
 )
-# A process keeps freed memory for a while. So the restarts follow the loader, and the largest responses come last.
+# A process keeps freed memory for a while, so the largest responses come last.
 STEPS: Final = (
     Step("restart-warm", "restart", restart, 1.0, is_start=True),
     Step("restart-cold", "restart with a cold page cache", restart_cold, 1.0, is_start=True),
