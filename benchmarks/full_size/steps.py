@@ -145,7 +145,7 @@ def join(deployment: Deployment) -> float:
 
 def repair(deployment: Deployment) -> float:
     """Overwrite some pages all over the stopped learner's store, and start it."""
-    stores = list(deployment.learner.data.glob("member/store/*/data.mdb"))
+    stores = list(deployment.learner.data.glob("member/snap/db"))
     if not stores:
         raise BenchError("the new member has no store to corrupt")
     for path in stores:
