@@ -145,18 +145,15 @@ def join(deployment: Deployment) -> float:
 
 def repair(deployment: Deployment) -> float:
     """Overwrite some pages all over the stopped learner's store, and start it."""
-    stores = list(deployment.learner.data.glob("member/snap/db"))
-    if not stores:
-        raise BenchError("the new member has no store to corrupt")
-    for path in stores:
-        size = path.stat().st_size
-        with path.open("r+b") as file:
-            for eighth in range(1, 8):
-                file.seek(size * eighth // 8)
-                file.write(b"\xa5" * 16384)
+    store = deployment.learner.data / "member/snap/db"
+    size = store.stat().st_size
+    with store.open("r+b") as file:
+        for eighth in range(1, 8):
+            file.seek(size * eighth // 8)
+            file.write(b"\xa5" * 16384)
     seconds = deployment.learner.start(deployment.is_learner_current)
-    if b"self-repair: " not in deployment.learner.log_path.read_bytes():
-        raise BenchError("the member started without a repair")
+    if b"self-repair: installed a peer's snapshot" not in deployment.learner.log_path.read_bytes():
+        raise BenchError("the member started without a peer's snapshot")
     return seconds
 
 

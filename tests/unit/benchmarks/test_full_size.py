@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from benchmarks.full_size import tables
 from benchmarks.full_size.objects import Scale
 from benchmarks.full_size.scenario import KubernetesStore
-from benchmarks.full_size.steps import REPAIR, REST, STEPS, Step
+from benchmarks.full_size.steps import REST, Step
 from benchmarks.full_size.usage import Usage
 from benchmarks.member import Contender
 from benchmarks.runner import run_all
@@ -20,7 +20,7 @@ TINY = Scale(name="tiny", pods=600, updates_per_second=30)
 
 
 def test_every_step_has_its_figures(tmp_path):
-    store = KubernetesStore(scale=TINY, steps=tuple(step for step in STEPS if step is not REPAIR))
+    store = KubernetesStore(scale=TINY)
 
     run = run_all(Workbench(tmp_path), [store], 1, Contender.OURS)
 
