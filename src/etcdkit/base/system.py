@@ -57,6 +57,13 @@ def fdatasync(fd: int) -> None:
         fsync(fd)
 
 
+def prefetch(fd: int, offset: int, size_bytes: int) -> None:
+    """Start to read this range into the page cache, without waiting. The fallback does nothing."""
+    if IS_LINUX:
+        with suppress(OSError, OverflowError):  # only a hint: the read reports what is wrong
+            os.posix_fadvise(fd, offset, size_bytes, os.POSIX_FADV_WILLNEED)
+
+
 def start_writeback(fd: int, offset: int, size_bytes: int) -> None:
     """Start to write this range to disk, without waiting. The fallback leaves all work to the next sync."""
     if IS_LINUX and _load_sync_file_range()(fd, offset, size_bytes, _SYNC_FILE_RANGE_WRITE) != 0:

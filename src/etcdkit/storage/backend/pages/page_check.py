@@ -64,7 +64,9 @@ def _walk(file: PageFile, root: int, taken: set[int]) -> int | None:
             children = children_of(file.read_page(number))
             if children is None:
                 return number
-            waiting += [child for _, child in children]
+            for _, child in children:
+                file.prefetch(child)  # with a cold cache, the disk then reads them side by side
+                waiting.append(child)
         elif kind != LEAF:
             return number
     return None

@@ -24,6 +24,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from etcdkit.base import system
+
 MAGIC: Final = 0xBEEFC0DE
 HEADER_BYTES: Final = 16
 NO_PAGE: Final = (1 << 64) - 1
@@ -100,6 +102,9 @@ class PageFile:
         """Return what `kind_of` says of a page, but read only its head."""
         head = self._read(number * self.page_bytes, HEADER_BYTES)
         return kind_of(head) if len(head) == HEADER_BYTES and struct.unpack_from("<Q", head)[0] == number else 0
+
+    def prefetch(self, number: int) -> None:
+        system.prefetch(self._descriptor, number * self.page_bytes, self.page_bytes)
 
     def read_raw(self, number: int, count: int = 1) -> bytes:
         return self._read(number * self.page_bytes, count * self.page_bytes)
