@@ -4,7 +4,7 @@ LMDB copies pages without checking them, so a copy would carry corruption along.
 
     records     match their checksums
     lookups     find every key. A scan does not read the keys of branch pages, so it cannot show that one is wrong.
-    page heads  name the page's free space correctly. Only the next write to that page would rely on it.
+    page heads  have valid flags and bounds. Only the next write to that page would rely on them.
 """
 
 from __future__ import annotations
@@ -32,7 +32,6 @@ SYNC_BYTES: Final = 16 * 1024 * 1024
 
 _LAST_PAGE_OFFSET: Final = 136  # in a meta page
 _PAGE_HEAD: Final = struct.Struct("<10xHHH")
-_KIND_FLAGS: Final = 0x7F  # with the flag "dirty", which no page on disk has
 
 
 def verify_store(reader: BackendReader) -> None:
@@ -88,8 +87,7 @@ class CompactCopy:
 
     def _check_page(self, piece: bytes, start: int) -> int:
         """Check the head at `start`, and return the number of pages that it belongs to."""
-        flags, lower, upper = _PAGE_HEAD.unpack_from(piece, start)
-        kind = flags & _KIND_FLAGS
+        kind, lower, upper = _PAGE_HEAD.unpack_from(piece, start)
         if kind == OVERFLOW and (lower or upper):
             return int(lower | upper << 16)
         if kind in (BRANCH, LEAF) and HEADER_BYTES <= lower <= upper <= self._page_bytes and lower % 2 == 0:
