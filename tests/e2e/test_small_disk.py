@@ -47,18 +47,6 @@ def wait_tidy(disk):
     assert disk.large_files() == OWN_FILES
 
 
-def wait_tidy_after_snapshot(disk, learner):
-    """A second snapshot may follow a slow installation. If raft ignores it, its file stays until a restart."""
-
-    def is_tidy():
-        indexes = re.findall(r"ignored snapshot \[index: (\d+)", learner.log_path.read_text())
-        ignored = {f"{int(index):016x}.snap.db" for index in indexes}
-        has_one_store = has_only_named_files(disk)
-        return has_one_store and [name for name in disk.large_files() if name not in ignored] == OWN_FILES
-
-    wait_until(is_tidy)
-
-
 def metric(member, name):
     with urllib.request.urlopen(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS) as answer:
         return float(re.search(rf"^{name} (\S+)", answer.read().decode(), re.MULTILINE)[1])
@@ -175,11 +163,11 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
         revision = leave_behind(learner, client)
         learner.start(wait=False)
         wait_caught_up(learner, revision, snapshots=1)
-        wait_tidy_after_snapshot(disk, learner)
-        for shares in (SHARES, ()):
+        wait_tidy(disk)
+        for shares in ((0.2, 0.2, 0.8, 0.8, 1.2), ()):
             revision = leave_behind(learner, client)
             applied = learner.count('"applied snapshot"')
-            disk.leave_free((shares[0] if shares else 2.5) * STORE_BYTES)
+            disk.leave_free((shares[0] if shares else 1.5) * STORE_BYTES)
             learner.start(wait=False)
             for share in shares:
                 disk.leave_free(share * STORE_BYTES)
@@ -187,9 +175,10 @@ def test_a_follower_refuses_a_snapshot_until_it_has_room_and_keeps_no_file(tmp_p
                 wait_until(lambda refusals=refusals: learner.count(NO_SPACE) > refusals)
                 assert disk.large_files() == OWN_FILES
             if shares:
-                disk.leave_free(2.5 * STORE_BYTES)
+                disk.leave_free(1.5 * STORE_BYTES)
             wait_caught_up(learner, revision, snapshots=applied + 1)
-            wait_tidy_after_snapshot(disk, learner)
+            wait_tidy(disk)
+        assert learner.count("ignored snapshot") == 0
 
 
 def test_a_start_on_a_full_disk_names_the_disk(tmp_path):

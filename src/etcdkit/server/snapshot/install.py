@@ -1,10 +1,11 @@
 """Installs a snapshot from the leader: replaces this member's state.
 
-    <index>.snap.db -> new store version beside the old -> .snap, WAL record, hard state -> switch pointer -> memory
+    <index>.snap.db -> new store version beside the old -> .snap, WAL record, hard state -> switch -> memory
 
 This order is safe if the member crashes. Before the WAL contains the snapshot as committed, a restart finds the old
-state. After that, it finds the snapshot; if the pointer was not switched yet, it builds the new store version from the
-file again. The file is removed once the new store version is current.
+state. After that, it finds the snapshot; if the store was not switched yet, it builds the new store version from the
+file again. The file is removed once the new store version is current. A file in the store's own format is not
+converted: the new version is a hard link to it.
 
 Meanwhile, nothing else is written to the WAL, and no entry is applied: see server.consensus.loop.
 

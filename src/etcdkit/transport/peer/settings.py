@@ -8,6 +8,7 @@ from typing import Final
 
 from etcdkit.base.ids import format_id
 from etcdkit.base.version import MIN_CLUSTER_VERSION, VERSION
+from etcdkit.storage.native_format import NATIVE_FORMAT
 
 # In every request: the format in which the sender reads snapshots, besides bbolt.
 FORMAT_HEADER: Final = "x-etcdkit-store-format"
@@ -76,4 +77,5 @@ class PeerIdentity:
             ("X-Min-Cluster-Version", self.min_cluster_version),
             ("X-Etcd-Cluster-Id", format_id(self.cluster_id)),
             ("X-Peerurls", ",".join(self.peer_urls)),
+            (FORMAT_HEADER, NATIVE_FORMAT),
         ]

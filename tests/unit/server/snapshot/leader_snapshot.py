@@ -43,7 +43,7 @@ class LeaderSnapshot:
     revision: int
 
 
-async def make_leader_snapshot(directory: Path, *, joiner: Member) -> LeaderSnapshot:
+async def make_leader_snapshot(directory: Path, *, joiner: Member, is_native: bool = False) -> LeaderSnapshot:
     """Let a member lead and apply writes, a lease, an alarm and `joiner` as a voter; return its whole state."""
     async with open_member(directory, identity=LEADER) as member:
         await member.elect()
@@ -60,13 +60,13 @@ async def make_leader_snapshot(directory: Path, *, joiner: Member) -> LeaderSnap
         path = directory / "sent.db"
         return LeaderSnapshot(
             leader_id=member.member_id,
-            snapshot=export(member, path),
+            snapshot=export(member, path, is_native),
             path=path,
             revision=member.store.current_revision,
         )
 
 
-def export(member: MemberOnDisk, path: Path) -> Snapshot:
+def export(member: MemberOnDisk, path: Path, is_native: bool = False) -> Snapshot:
     """Write the member's database to `path`; return the snapshot message's content of the same moment."""
     taken: list[Snapshot] = []
 
@@ -74,7 +74,7 @@ def export(member: MemberOnDisk, path: Path) -> Snapshot:
         index, term = member.backend.consistent_index, member.state.applier.term
         taken.append(Snapshot(member.state.v2store.dump(), index, term, member.raft.conf_state))
 
-    export_to_file(member.backend, path, take_moment)
+    export_to_file(member.backend, path, take_moment, is_native)
     return taken[0]
 
 
@@ -130,7 +130,9 @@ class Follower:
 
 
 @asynccontextmanager
-async def open_follower(directory: Path, *, puts: int = 2) -> AsyncIterator[tuple[Follower, LeaderSnapshot]]:
+async def open_follower(
+    directory: Path, *, puts: int = 2, is_native: bool = False
+) -> AsyncIterator[tuple[Follower, LeaderSnapshot]]:
     """Open a member with its own data in `directory`/live, and the snapshot that will replace that data."""
     follower = Follower()
     # Without watchers, the server has new events to write only after it has installed a snapshot.
@@ -139,7 +141,9 @@ async def open_follower(directory: Path, *, puts: int = 2) -> AsyncIterator[tupl
         follower.member = member
         await member.elect()
         await member.put(puts)
-        leader = await make_leader_snapshot(directory / "leader", joiner=member.membership.get_members()[0])
+        leader = await make_leader_snapshot(
+            directory / "leader", joiner=member.membership.get_members()[0], is_native=is_native
+        )
         member.wal.on_step = member.snapshotter.on_step = follower.note
         yield follower, leader
 

@@ -24,6 +24,7 @@ from tests.unit.server.snapshot.leader_snapshot import (
     ALARMED_ID,
     DOOMED_KEY,
     LEADER_TERM,
+    LEADER_URL,
     LEASE_ID,
     LeaderSnapshot,
     later_entry,
@@ -70,13 +71,14 @@ def test_the_order_of_steps(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_a_crash_between_any_two_steps_leaves_a_member_that_starts(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_native", [False, True])
+def test_a_crash_between_any_two_steps_leaves_a_member_that_starts(tmp_path: Path, is_native) -> None:
     """With its old data or the snapshot, and always with all entries that it had acknowledged."""
     copies: list[Path] = []
     acknowledged: list[int] = []
 
     async def live() -> tuple[LeaderSnapshot, int, int]:
-        async with open_follower(tmp_path) as (follower, leader):
+        async with open_follower(tmp_path, is_native=is_native) as (follower, leader):
             member = follower.member
             had = member.raft.last_index, member.store.current_revision
 
@@ -155,9 +157,10 @@ def test_after_a_crash_before_its_commit_the_log_may_grow_beyond_the_snapshot(tm
     run(restart(revision))
 
 
-def test_the_snapshot_replaces_the_whole_state(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_native", [False, True])
+def test_the_snapshot_replaces_the_whole_state(tmp_path: Path, is_native) -> None:
     async def scenario() -> None:
-        async with open_follower(tmp_path) as (follower, leader):
+        async with open_follower(tmp_path, is_native=is_native) as (follower, leader):
             member = follower.member
             own_id = member.member_id
             member.state.lessor.grant(5, 600)
@@ -277,13 +280,14 @@ def test_a_change_of_members_that_waits_to_be_applied_gives_way_to_a_snapshot(tm
     run(scenario())
 
 
-def test_without_room_for_the_new_store_the_member_waits_and_then_installs_it(tmp_path, monkeypatch):
+@pytest.mark.parametrize("is_native", [False, True])
+def test_without_room_for_the_new_store_the_member_waits_and_then_installs_it(tmp_path, monkeypatch, is_native):
     """Go's etcd does not announce the size of a snapshot, so the transport cannot refuse it."""
     monkeypatch.setattr(install, "NO_SPACE_RETRY_SECONDS", 0.01)
     lines = Lines()
 
     async def scenario(disk):
-        async with open_follower(tmp_path) as (follower, leader):
+        async with open_follower(tmp_path, is_native=is_native) as (follower, leader):
             member = follower.member
             member.snapshots._installer._log = logger_with(lines)
             disk.leave_free(MIB // 2)
@@ -295,7 +299,7 @@ def test_without_room_for_the_new_store_the_member_waits_and_then_installs_it(tm
             disk.leave_free(4 * MIB)
             await follower.wait_installed(leader)
             assert read(member.store, b"of the leader") == [b"19"]
-            assert list(member.folders.snap.glob("*.snap.db")) == []
+            assert list(member.folders.snap.glob("*.snap.db")) == [] and store_versions(member) == 1
 
     with small_disk(tmp_path / "disk", 80 * MIB) as disk:
         (tmp_path / "live").symlink_to(disk.path)
@@ -331,3 +335,18 @@ def test_a_start_removes_the_files_of_snapshots_that_a_crash_has_left(tmp_path):
     for name in ("0000000000000001.snap.db", "00000000000fffff.snap.db", "tmp123", "db.tmp.4"):
         (snap / name).write_bytes(b"left")
     assert sorted(path.name for path in run(start()).iterdir()) == ["db", "db-lock"]
+
+
+@pytest.mark.parametrize("text", [b"of the leader", LEADER_URL.encode()], ids=["key", "member"])
+def test_a_corrupt_record_in_a_native_file_is_found_before_the_log_is_touched(tmp_path, text):
+    async def scenario():
+        async with open_follower(tmp_path, is_native=True) as (follower, leader):
+            member = follower.member
+            leader.path.write_bytes(leader.path.read_bytes().replace(text, text.upper()))
+            await follower.receive(leader)
+            await until(lambda: member.raft_loop.has_failed)
+
+            assert "does not match its checksum" in str(member.fatal.result())
+            assert (follower.steps, store_versions(member), member.backend.version.damage) == ([], 1, None)
+
+    run(scenario())

@@ -371,3 +371,18 @@ def test_a_follower_that_refuses_again_and_again_gets_pauses(tmp_path: Path, mon
 
     run(scenario())
     assert pauses == [1.0, 2.0]
+
+
+def test_the_log_continues_after_the_exported_index_and_not_after_that_of_raft(tmp_path):
+    """The older entries may be compacted by then, and raft would send one more snapshot."""
+
+    async def scenario():
+        async with open_leader(tmp_path) as leader:
+            raft = leader.member.raft
+            raft._raft.tracker.progress[FOLLOWER.id].become_snapshot(1)
+            leader.begin()
+            await leader.wait_carried(1)
+            raft.report_snapshot(FOLLOWER.id, True)
+            assert raft.status().progress[FOLLOWER.id].next == leader.network.carried[0][0].snapshot.index + 1
+
+    run(scenario())

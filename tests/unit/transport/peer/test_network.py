@@ -420,16 +420,44 @@ def test_a_snapshot_that_fails_is_reported_once_and_leaves_nothing(tmp_path: Pat
 
 
 @pytest.mark.parametrize(("old", "said"), [(b"database", "SHA-256"), (b'{"v2":1}', "checksum")])
-def test_a_snapshot_that_changes_on_its_way_is_refused(tmp_path, monkeypatch, old, said):
+@pytest.mark.parametrize("is_native", [False, True])
+def test_a_snapshot_that_changes_on_its_way_is_refused(tmp_path, monkeypatch, old, said, is_native):
     on_body = SnapshotUpload.on_body
     monkeypatch.setattr(SnapshotUpload, "on_body", lambda upload, data: on_body(upload, data.replace(old, old.upper())))
 
     async def body():
         async with Both(tmp_path) as both:
-            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(b"database"))
+            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(b"database", is_native=is_native))
             await until(lambda: both.one.recorder.snapshots_reported)
             assert both.one.recorder.snapshots_reported == [(2, False)] and not both.two.recorder.snapshots
         assert any(f"does not match its {said}" in line.get("error", "") for line in both.two.log_lines())
+
+    run(body())
+
+
+def test_a_native_snapshot_is_announced_and_saved_without_its_digest(tmp_path):
+    async def body():
+        content = ANY_BYTES * 12_000
+        async with Both(tmp_path) as both:
+            await until(lambda: both.one.network.reads_native(2))
+            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(content, is_native=True))
+            await until(lambda: both.one.recorder.snapshots_reported)
+            assert Path(both.two.recorder.snapshots[0][1]).read_bytes() == content
+
+    run(body())
+
+
+def test_another_native_format_is_neither_chosen_nor_accepted(tmp_path, monkeypatch):
+    for module in ("settings", "snapshot_post"):
+        monkeypatch.setattr(f"etcdkit.transport.peer.{module}.NATIVE_FORMAT", "lmdb1-schema9")
+
+    async def body():
+        async with Both(tmp_path) as both:
+            await until(lambda: both.one.network.world.runs_etcdkit.get(2))
+            assert not both.one.network.reads_native(2)
+            both.one.network.send_snapshot(snapshot_message(), BytesDatabase(b"x", is_native=True))
+            await until(lambda: both.one.recorder.snapshots_reported)
+            assert both.one.recorder.snapshots_reported == [(2, False)] and not both.two.recorder.snapshots
 
     run(body())
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.peer.settings import PeerIdentity, Timeouts
 from etcdkit.transport.tls.connection import HANDSHAKE_SECONDS
 
 
-def test_the_headers_are_etcds() -> None:
+def test_the_headers_are_etcds_and_our_store_format() -> None:
     own = PeerIdentity(member_id=0xAB, cluster_id=0xCD, peer_urls=["http://a:1", "http://b:1"])
 
     assert dict(own.headers()) == {
@@ -15,6 +16,7 @@ def test_the_headers_are_etcds() -> None:
         "X-Min-Cluster-Version": "3.0.0",
         "X-Etcd-Cluster-Id": "cd",
         "X-Peerurls": "http://a:1,http://b:1",
+        "x-etcdkit-store-format": NATIVE_FORMAT,
     }
 
 

@@ -15,10 +15,11 @@ next start builds the new one again.
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from etcdkit.base.disk_space import RESERVE_BYTES_MIN, check_room
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.jobs.runner import Host, JobError
 from etcdkit.storage.backend.reader import BackendReader
@@ -127,16 +128,16 @@ class InstallJob:
         self._end("installation: cancelled")
 
     def _make(self) -> tuple[StoreVersion, Any]:
-        version = StoreVersion(self._build(), map_size=self._map_size)
-        try:
-            reader = BackendReader(version)
-            try:
-                return version, self._read(reader)
-            finally:
-                reader.close()
-        except BaseException:
-            version.close()
-            raise
+        with ExitStack() as on_failure:
+            path = self._build()
+            on_failure.callback(self._store.remove, path)
+            version = on_failure.enter_context(closing(StoreVersion(path, map_size=self._map_size)))
+            with closing(BackendReader(version)) as reader:
+                content = self._read(reader)
+            # For the switch: until now the member can wait for room, but from then on it has to exit.
+            check_room(self._store.directory, 0, reserve_bytes=RESERVE_BYTES_MIN)
+            on_failure.pop_all()
+        return version, content
 
     def _finish_building(self) -> None:
         try:
