@@ -14,7 +14,6 @@ from typing import Any
 import google_crc32c
 import pytest
 
-from etcdkit.base.invariant import StorageError
 from etcdkit.pb.auth_pb2 import User
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_values import ConfState
@@ -262,12 +261,3 @@ def test_a_running_etcd_keeps_its_file_to_itself(tmp_path: Path) -> None:
     with BoltReader(db) as reader:
         ((key, value),) = next(reader.iterate(b"alarm"))
     assert (key, value) == (encode_alarm(member_id=9, alarm=1), b"")
-
-
-def test_a_db_newer_than_our_store_is_refused(filled: Filled, tmp_path: Path) -> None:
-    member = tmp_path / "member"
-    (member / "snap").mkdir(parents=True)
-    Backend.open(member).close()
-    shutil.copy(filled.db, member / "snap" / "db")
-    with pytest.raises(StorageError, match="newer than our store at 0"):
-        open_or_import(member)

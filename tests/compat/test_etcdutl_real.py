@@ -192,7 +192,7 @@ def level_help(page: bytes) -> bytes:
     kept = []
     for line in page.split(b"\n"):
         if re.match(
-            rb"  (completion|check|hashkv|migrate|export-data-dir|save|verify|ls|get|diff|usage) "
+            rb"  (completion|check|hashkv|inspect|migrate|export-data-dir|save|verify|ls|get|diff|usage) "
             rb"|      --(at|revision|%b) " % NEWER_FLAGS,
             line,
         ):

@@ -41,6 +41,7 @@ ELSEWHERE = {
     "etcdutl check v2store": "newer than 3.5.1",
     "etcdutl completion": "new in etcd 3.6",
     "etcdutl export-data-dir": "ours alone",
+    "etcdutl inspect": "ours alone",
     "etcdutl hashkv": "new in etcd 3.6, compared by `make newer`",
     "etcdutl migrate": "new in etcd 3.6, compared by `make newer`",
     "etcdutl snapshot diff": "ours alone",

@@ -249,3 +249,18 @@ def test_a_volume_that_arrives_during_a_start_keeps_its_store(old, tmp_path):
     with pytest.raises(StorageError, match="as after a late mount"):
         prepare_store(plan, silent_logger())
     assert files_of(old.path) == before
+
+
+@pytest.mark.parametrize("old", ["0.3.0"], indirect=True)
+def test_a_leftover_bbolt_file_is_kept_unless_it_is_newer_than_the_store(old, tmp_path):
+    keys = stored_keys(old)
+    shutil.copytree(old.path, tmp_path / "later/data")
+    serve(tmp_path / "later")
+    utl("export-data-dir", tmp_path / "newer", f"--data-dir={tmp_path}/later/data")
+    utl("export-data-dir", tmp_path / "same", f"--data-dir={old.path}")
+
+    shutil.copy(tmp_path / "newer/member/snap/db", old.db)
+    assert "there are two databases" in str(decide(inspect(old)))
+    shutil.copy(tmp_path / "same/member/snap/db", old.db)
+    assert_moves(old, keys)
+    assert old.imported_db.exists()

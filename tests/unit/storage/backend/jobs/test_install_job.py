@@ -135,3 +135,16 @@ def test_an_unfinished_store_version_cannot_be_switched_to(backend: Backend, tmp
 
     with pytest.raises(InvariantError):
         backend.start_install(tmp_path / "snapshot", never, read_key, ignore).switch()
+
+
+def test_a_write_after_a_cancelled_switch_goes_into_the_new_file(backend, snapshot, tmp_path):
+    job = built(backend, snapshot)
+    job.switch()
+    backend.poll(0.0)
+    job.cancel()
+    write(backend, b"after", index=71)
+    backend.close()
+
+    reopened = Backend.open(tmp_path / "ours")
+    assert (reopened.get(AUTH, b"key"), reopened.consistent_index) == (b"after", 71)
+    reopened.close()
