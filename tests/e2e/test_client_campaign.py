@@ -1,6 +1,7 @@
 """Both Python clients while members are killed, paused, cut off and restored: ours and Go's, plain or secured.
 
-"Secured" is with TLS, and with a password at etcd's own bcrypt cost.
+"Secured" is with TLS, and with a password at etcd's own bcrypt cost. Clients connect directly, or through HAProxy or
+nginx; those that know only one member, and those that check the results, always connect directly.
 
     watches        each sees every write, once and in order
     locks          two holders at a time only if one of them was told that it had lost the lock; their tokens grow
@@ -39,6 +40,7 @@ from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.testing.member import describe
 from tests.client_halves import block, done
+from tests.clients.load_balancers import running_balancer
 from tests.clients.machine import go_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
@@ -251,7 +253,7 @@ class Follower(threading.Thread):
 class Waiters:
     """Of both halves: an idle worker, a waiter for a lock, an observer and a mirror. They wait without a timeout."""
 
-    def __init__(self, cluster, judge):
+    def __init__(self, cluster, judge, front):
         self._cluster = cluster
         self._gate = judge.lock("gate", ttl=600)
         self._gate.acquire()
@@ -259,7 +261,7 @@ class Waiters:
         self._rounds = count()
         self._seen = {}
         self.seconds = []
-        self._clients = [connect(half, cluster) for half in (Client, AsyncClient)]
+        self._clients = [connect(half, cluster, front) for half in (Client, AsyncClient)]
         self._threads = [
             threading.Thread(target=asyncio.run, args=(self._repeat(wait, client),), daemon=True)
             for wait in (self._work, self._pass_gate, self._observe, self._mirror)
@@ -372,8 +374,8 @@ def trouble(cluster, member, kind, waiters):
         repair()
 
 
-def start_workers(clients, cluster, shared):
-    both = (shared, connect(AsyncClient, cluster))
+def start_workers(clients, cluster, shared, front):
+    both = (shared, connect(AsyncClient, cluster, front))
     clients.start(clients.write, shared)
     clients.start(clients.produce, shared)
     for client in both:
@@ -402,32 +404,57 @@ def expecting_old_panic(cluster, program):
         raise
 
 
+@contextmanager
+def endpoints_through(route, cluster, directory):
+    if route == "direct":
+        yield cluster.endpoints
+    else:
+        with running_balancer(route, cluster.target, directory) as target:
+            yield target.endpoints
+
+
 # Without 3.5.1: on a busy machine, its panic is frequent.
-SHORT: Final = ("ours plain", "ours secured", "3.5.36 plain", "3.5.36 secured")
-LONG: Final = (*SHORT, "real plain", "real secured", "3.7.4 plain", "3.7.4 secured")
-# The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
-RUNS: Final = list(
-    product(LONG, ("nghttp2", "h2")) if IS_LONG else zip(SHORT, ("h2", "nghttp2", "nghttp2", "h2"), strict=True)
+SHORT: Final = {
+    "ours plain direct": "h2",
+    "ours secured direct": "nghttp2",
+    "3.5.36 plain direct": "nghttp2",
+    "3.5.36 secured direct": "h2",
+    "ours plain haproxy": "nghttp2",
+    "ours secured nginx": "h2",
+}
+LONG: Final = (
+    *SHORT,
+    "ours secured haproxy",
+    "ours plain nginx",
+    "real plain direct",
+    "real secured direct",
+    "3.7.4 plain direct",
+    "3.7.4 secured direct",
 )
+# The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
+RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if IS_LONG else SHORT.items())
 
 
 @pytest.mark.parametrize(("setting", "http2"), RUNS, indirect=["http2"])
 @pytest.mark.timeout(600 + ROUNDS * 30)
 def test_promises_hold_while_members_fail(setting, http2, tmp_path):
-    program, access = setting.split()[0], SECURED if setting.endswith("secured") else {}
+    program, security, route = setting.split()
+    access = SECURED if security == "secured" else {}
     rng = random.Random(ROUNDS)
     clients = Clients()
     with (
         EtcdCluster(executable=find_executable(program), **access) as cluster,
-        cluster.client() as shared,
+        endpoints_through(route, cluster, tmp_path) as front,
+        connect(Client, cluster, front) as shared,
         connect(Client, cluster, timeout=PATIENCE_SECONDS) as judge,
-        judge.mirror("pair/", on_change=lambda events: clients.look_at(mirror)) as mirror,
+        connect(Client, cluster, front, timeout=PATIENCE_SECONDS) as observer,
+        observer.mirror("pair/", on_change=lambda events: clients.look_at(mirror)) as mirror,
     ):
         judge.maintenance.save_snapshot(tmp_path / "db")
-        waiters = Waiters(cluster, judge)
+        waiters = Waiters(cluster, judge, front)
         waiters.check()
-        followers = [Follower(judge) for _ in range(3)]
-        start_workers(clients, cluster, shared)
+        followers = [Follower(observer) for _ in range(3)]
+        start_workers(clients, cluster, shared, front)
         try:
             for round_number in range(ROUNDS):
                 kind = (KILL, PAUSE, CUT)[round_number % 3]
