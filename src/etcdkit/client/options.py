@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from etcdkit.base.go_text import TRUE_TEXTS
 from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
+from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.transport.grpc.keepalive import Keepalive
@@ -22,9 +23,6 @@ RpcClients = TypeVar("RpcClients")
 
 ENDPOINT_DEFAULT: Final = "127.0.0.1:2379"
 TIMEOUT_SECONDS_DEFAULT: Final = 5.0
-# For one attempt to connect, as in gRPC. Endpoints are dialled side by side, so a silent one costs nothing; and a busy
-# member would never catch up if clients gave up their TLS handshakes early and began new ones.
-DIAL_SECONDS: Final = 20.0
 # A member that is silent for so long is pinged; without an answer the client goes on at another one.
 PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
@@ -109,9 +107,7 @@ def make_options(
             is_insecure = variable("INSECURE_SKIP_TLS_VERIFY") in TRUE_TEXTS
     if isinstance(endpoints, str):
         endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
-    name, secret = to_bytes(user or b""), to_bytes(password or b"")
-    if not secret:
-        name, _, secret = name.partition(b":")
+    name, secret = _credentials(user, password)
     context = ssl_context
     if context is None and (ca or cert or is_insecure or server_name):
         context = make_ssl_context(ca, cert, key, is_insecure=is_insecure, key_password=key_password)
@@ -132,6 +128,14 @@ def make_options(
         timeout=timeout,
         server_name=server_name,
     )
+
+
+def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
+    """Return name and password; as in etcdctl, `user` may be `name:password`."""
+    name, secret = to_bytes(user or b""), to_bytes(password or b"")
+    if not secret:
+        name, _, secret = name.partition(b":")
+    return name, secret
 
 
 def _discover(

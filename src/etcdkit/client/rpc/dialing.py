@@ -11,6 +11,9 @@ if TYPE_CHECKING:
     from etcdkit.transport.grpc.keepalive import Keepalive
 
 DIAL_SECONDS_DEFAULT: Final = 2.0
+# For one attempt to connect, as in gRPC. Endpoints are dialled side by side, so a silent one costs nothing; and a busy
+# member would never catch up if clients gave up their TLS handshakes early and began new ones.
+DIAL_SECONDS: Final = 20.0
 # How long a ping is waited for if the last call had no answer.
 ANSWER_SECONDS: Final = 1.0
 

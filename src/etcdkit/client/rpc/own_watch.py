@@ -12,9 +12,8 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.core.watch import Update
 from etcdkit.client.deadlines import seconds_until
-from etcdkit.client.options import DIAL_SECONDS
 from etcdkit.client.rpc.client import RpcClient
-from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT
+from etcdkit.client.rpc.dialing import DIAL_SECONDS, DIAL_SECONDS_DEFAULT
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingStream
