@@ -914,13 +914,13 @@ def test_a_call_has_its_own_timeout(mortal):
         asyncio.run(scenario(half(mortal.endpoint, timeout=None)))
 
 
-@pytest.mark.parametrize("step", ["sendall", "recv"])
+@pytest.mark.parametrize("step", ["send", "recv"])
 def test_a_call_that_a_signal_interrupts_harms_no_value_and_no_later_call(other, monkeypatch, step):
     value, real = b"v" * 1000, getattr(socket.socket, step)
 
     def interrupted(sock, wanted):
         monkeypatch.undo()
-        real(sock, wanted[:-1] if step == "sendall" else 1)
+        real(sock, wanted[:-1] if step == "send" else 1)
         raise KeyboardInterrupt
 
     other.put("a", value)
