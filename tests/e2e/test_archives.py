@@ -109,8 +109,8 @@ def test_an_emptied_cluster_pushes_nothing_out(flags, server, tmp_path, capfd):
     assert list_archives(folder)[:2] == old and metrics(folder)["history"] == 2
     run(["snapshot", "ls", str(folder)])
     first, second = capfd.readouterr().out.splitlines()
-    assert first.startswith("timeline 1 (ended): revisions 2 to 3, ") and second.startswith("timeline 2 (newest): ")
-    with pytest.raises(Exit, match=r"can mean 2 timelines; choose with --history:\n  timeline 1 .*\n  timeline 2 "):
+    assert first.startswith("history 1 (ended): revisions 2 to 3, ") and second.startswith("history 2 (newest): ")
+    with pytest.raises(Exit, match=r"can mean 2 timelines; choose with --history:\n  history 1 .*\n  history 2 "):
         restore(folder, "--revision=2")
     assert restore(folder, "--revision=2", "--history=1") == {"key": "old1"}
     assert restore(folder, "--history=2") == {"key": "new"}

@@ -15,7 +15,7 @@ def describe_history(history: History, histories: Sequence[History]) -> str:
     archives = history.archives
     full = sum(archive.is_full for archive in archives)
     return (
-        f"timeline {history.number} ({'newest' if history is histories[-1] else 'ended'}): "
+        f"history {history.number} ({'newest' if history is histories[-1] else 'ended'}): "
         f"revisions {first_revision(archives)} to {last_revision(archives)}, "
         f"saved {format_time(archives[0].time_ms)} to {format_time(archives[-1].time_ms)}, "
         f"{full} full and {len(archives) - full} incremental"
