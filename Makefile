@@ -21,7 +21,7 @@ LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/a
 V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
 	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -101,6 +101,12 @@ sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, 
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
 	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_crash.py
+
+soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade or FORM=upstream mixes members
+	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.36
+	$(if $(filter upgrade,$(FORM)),ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))") \
+	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
+	.venv/bin/python -m pytest -s -rs tests/soak/test_soak.py $(ARGS)
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \

@@ -17,7 +17,7 @@ jobs:
       matrix:
         # Not `attacks` and `bench`: they measure times, and need a machine of their own.
         target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
-                 damage, damage-cluster, deploy-test]
+                 damage, damage-cluster, deploy-test, soak]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:  # as in ci.yml

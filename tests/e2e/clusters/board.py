@@ -25,6 +25,8 @@ TOKEN: Final = "etcd-cluster"
 class Board:
     """Members are numbered from 0."""
 
+    status_seconds = 1.0  # a paused member must not delay the search for the leader
+
     def __init__(self, cluster: RunningCluster, links: Links, ids: list[int]) -> None:
         self._members = cluster.members
         self.links = links
@@ -72,8 +74,8 @@ class Board:
 
     async def _says_it_leads(self, number: int) -> bool:
         try:
-            async with self.client(number, dial_timeout=1.0) as client:
-                status = await client.maintenance.status(timeout=1.0)
+            async with self.client(number, dial_timeout=self.status_seconds) as client:
+                status = await client.maintenance.status(timeout=self.status_seconds)
         except EtcdError:
             return False
         return bool(status.leader == self.ids[number])

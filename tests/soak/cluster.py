@@ -1,0 +1,142 @@
+"""The campaign's cluster with TLS and a password, on disks and links that can become slow."""
+
+import asyncio
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.system import find_port_owners
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from tests.e2e.clusters.board import Board
+from tests.e2e.clusters.links import STRANGER, Links
+from tests.e2e.slow_disk import changing_disk, set_sync_ms
+from tests.patience import PATIENCE_SECONDS
+from tests.reference import clean_environment, free_port
+from tests.reference_cluster import ROOT, start_reference_cluster
+
+PASSWORD = "secret"
+# With the default count, a run would end before the first WAL file is removed.
+FLAGS = ("--enable-v2=true", "--snapshot-count=2000")
+# More than a member's own limit for a request, so that its answer arrives.
+CALL_SECONDS = 15.0
+
+
+class TlsLinks(Links):
+    """The bytes are encrypted, so the owner of a socket tells which member dials."""
+
+    def __init__(self, listen_ports, proxy_ports):
+        super().__init__(listen_ports, proxy_ports)
+        self.members = []
+        self.delay_seconds = 0.0  # for each piece of up to 64 KiB
+        self._disconnected = None
+
+    @asynccontextmanager
+    async def disconnected(self, number):
+        """Unlike a cut, this loses what is sent, as a stopped sidecar does."""
+        async with self.refusing(number):
+            self._disconnected = number
+            yield
+            self._disconnected = None
+
+    def reconnect_all(self):
+        for writer in self._writers:
+            writer.transport.abort()
+
+    async def _identify(self, reader, writer):
+        port = writer.get_extra_info("peername")[1]
+        pids = {number: member.running.pid for number, member in enumerate(self.members)}
+        owners = await asyncio.to_thread(find_port_owners, {port}, pids)
+        return b"", owners.get(port, STRANGER)
+
+    async def _wait_open(self, source, target):
+        if self._disconnected in (source, target):
+            raise ConnectionResetError
+        if self.delay_seconds:
+            await asyncio.sleep(self.delay_seconds)
+        await super()._wait_open(source, target)
+
+
+class SoakBoard(Board):
+    status_seconds = CALL_SECONDS  # it includes a handshake and a login
+
+    def __init__(self, cluster, links, ids):
+        super().__init__(cluster, links, ids)
+        self.cluster = cluster
+        self.members = cluster.members
+        self.folder = cluster.folder
+        self._context = cluster.tls.context()
+
+    def client(self, *numbers, **options):
+        """Return a client of these members, or of all."""
+        urls = [self.members[number].client_url for number in numbers or range(self.size)]
+        options = {"dial_timeout": CALL_SECONDS, "command_timeout": CALL_SECONDS} | options
+        return AsyncRpcClient(urls, ssl_context=self._context, user=ROOT, password=PASSWORD.encode(), **options)
+
+    def ours(self):
+        """Return the members that run the code under test."""
+        return [number for number, member in enumerate(self.members) if member.is_ours]
+
+    def set_sync_ms(self, sync_ms, *numbers):
+        """It has no effect on upstream, which does not use the C library."""
+        for number in numbers or range(self.size):
+            set_sync_ms(self.folder, self.members[number].running.pid, sync_ms)
+
+
+@asynccontextmanager
+async def running_soak_board(folder, binaries):
+    listen_ports, proxy_ports = ([free_port() for _ in binaries] for _ in range(2))
+    links = TlsLinks(listen_ports, proxy_ports)
+    await links.start()
+    try:
+        # In a thread: the links are part of this loop.
+        cluster = await asyncio.to_thread(
+            start_reference_cluster,
+            folder,
+            len(binaries),
+            ports=[(free_port(), port) for port in proxy_ports],
+            binaries=binaries,
+            flags=FLAGS,
+            own_flags=[[f"--listen-peer-urls=https://127.0.0.1:{port}"] for port in listen_ports],
+            environment=changing_disk(folder) | {"PYTHONPATH": str(Path(__file__).with_name("site"))},
+            tls=True,
+            password=PASSWORD,
+        )
+        try:
+            ids = await asyncio.to_thread(cluster.member_ids)
+            links.members = cluster.members
+            links.reconnect_all()  # the first connections were made before the processes were known
+            board = SoakBoard(cluster, links, [ids[member.name] for member in cluster.members])
+            await board.wait_serving()
+            yield board
+        finally:
+            await asyncio.to_thread(cluster.stop)
+    finally:
+        await links.close()
+
+
+async def retry(call, *arguments, done_if=(), **options):
+    """Repeat an idempotent call until it succeeds. An error in `done_if` shows that an earlier attempt did."""
+    deadline = asyncio.get_running_loop().time() + PATIENCE_SECONDS
+    while True:
+        try:
+            return await call(*arguments, **options)
+        except done_if:
+            return None
+        except EtcdError:
+            if asyncio.get_running_loop().time() > deadline:
+                raise
+        await asyncio.sleep(0.2)
+
+
+async def run(*words):
+    """Run a program, which must succeed. Return its output."""
+    pipes = {"stdout": asyncio.subprocess.PIPE, "stderr": asyncio.subprocess.STDOUT}
+    process = await asyncio.create_subprocess_exec(*words, env=clean_environment(), **pipes)
+    try:
+        output, _ = await asyncio.wait_for(process.communicate(), PATIENCE_SECONDS)
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.communicate()
+    assert process.returncode == 0, f"{' '.join(map(str, words))}: {output.decode()}"
+    return output.decode()
