@@ -32,8 +32,9 @@ class MembershipPublisher:
         self._v2store = v2store
 
     async def publish_attributes(self, member: Member) -> None:
-        if self._settings.behavior.publishes_by_v2:
-            await self._service.wait_linearizable()  # a member that has just joined does not know the others yet
+        # A member that has just joined does not know the others yet. And if its entry became part of the snapshot that
+        # it receives, it would get no answer, and wait for the request's timeout.
+        await self._service.wait_linearizable()
         if await self._may_use_v2():
             await self._service.propose_v2_put(attributes_path(member.id), member.attributes_json(), may_retry=True)
             return
