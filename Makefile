@@ -17,9 +17,11 @@ NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
 	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
 	embed/test_self_signed.py embed/settings/test_config_file.py transport/test_http2_client.py) \
-	$(addprefix tests/compat/test_, ops_real.py slow_log_real.py gateway_streams_real.py::test_web_sockets)
-V3_TESTS = $(addprefix tests/compat/test_, random_operations.py watch_real.py lease_real.py lock_election_real.py \
-	auth_real.py auth_matrix_real.py real_etcdctl_on_ours.py errors_real.py limits_real.py)
+	$(addprefix tests/compat/, monitoring/test_ops_real.py monitoring/test_slow_log_real.py \
+	api/test_gateway_streams_real.py::test_web_sockets)
+V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_watch_real.py api/test_lease_real.py \
+	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
+	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
 .PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
 
@@ -89,7 +91,7 @@ test-all:             ## test, then test-rest
 	$(MAKE) test-rest
 
 browser: dev          ## the dashboard in Chromium, each view and action, on etcdkit and upstream: 2 minutes
-	.venv/bin/python -m pytest tests/e2e/test_dashboard.py tests/e2e/test_dashboard_tls.py $(ARGS)
+	.venv/bin/python -m pytest tests/e2e/dashboard/test_dashboard.py tests/e2e/dashboard/test_dashboard_tls.py $(ARGS)
 
 scenarios: dev        ## replay the raft scenario files below DIR (default: those of etcd-io/raft, which test-rest fetches)
 	.venv/bin/python tools/scenarios.py $(DIR)
@@ -100,7 +102,7 @@ sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, 
 	.venv/bin/python -m etcdkit.sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
-	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/test_crash.py
+	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/disk/test_crash.py
 
 soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade or FORM=upstream mixes members
 	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.36
@@ -110,20 +112,20 @@ soak: dev             ## a cluster that grows old under load, for MINUTES (defau
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \
-	tests/e2e/test_cluster_campaign.py tests/e2e/test_busy_catch_up.py
+	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \
-	.venv/bin/python -m pytest tests/e2e/test_client_campaign.py $(ARGS)
+	.venv/bin/python -m pytest tests/e2e/client/test_client_campaign.py $(ARGS)
 
 backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
-	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/test_archive_model.py
+	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/archives/test_archive_model.py
 
 damage: dev           ## random corruption in the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
-	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/test_store_damage.py
+	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/recovery/test_store_damage.py
 
 damage-cluster: dev   ## the same in a cluster under load, whose members must repair themselves, TRIALS times (default 200)
-	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-200} .venv/bin/python -m pytest -s tests/e2e/test_cluster_damage.py
+	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-200} .venv/bin/python -m pytest -s tests/e2e/recovery/test_cluster_damage.py
 
 rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
@@ -140,17 +142,17 @@ bench: dev            ## etcdkit and upstream in turn, a table of ratios: about 
 
 v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,000 random requests, for each of ten seeds
 	@tools/clients.sh quick >/dev/null
-	ETCDKIT_V2_SEEDS=10 ETCDKIT_V2_STEPS=2000 .venv/bin/python -m pytest tests/compat/test_v2_keys_real.py
+	ETCDKIT_V2_SEEDS=10 ETCDKIT_V2_STEPS=2000 .venv/bin/python -m pytest tests/compat/v2/test_v2_keys_real.py
 
 proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with upstream: about 3 minutes
 	ETCDKIT_THROUGH=gateway .venv/bin/python -m pytest --numprocesses=3 --dist=loadfile $(V3_TESTS)
 
 newer: dev .reference/3.6.17/etcdutl ## compare with upstream 3.6, built from its source: needs Go
-	.venv/bin/python -m pytest tests/compat/test_etcdutl_newer_real.py
+	.venv/bin/python -m pytest tests/compat/versions/test_etcdutl_newer_real.py
 
 round-trip: dev       ## 100,000 keys from upstream to etcdkit and back, with 20 kills; and all point-in-time restores
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
-	.venv/bin/python -m pytest tests/compat/test_round_trip_real.py tests/compat/test_point_in_time_real.py
+	.venv/bin/python -m pytest tests/compat/storage/test_round_trip_real.py tests/compat/storage/test_point_in_time_real.py
 
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)

@@ -1,6 +1,6 @@
 """Every key that Go's etcd 3.5, 3.6 or 3.7 reads from a configuration file, and what it means.
 
-A key in a map is written as a path. tests/compat/test_file_keys_real.py compares this table with Go's source.
+A key in a map is written as a path. tests/compat/flags/test_file_keys_real.py compares this table with Go's source.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc.request import watch_request
 from tests.clients.machine import find_program, need
 from tests.clients.prometheus import Prometheus, hasten
-from tests.compat.test_contrib import RULES, panel_expressions
+from tests.compat.monitoring.test_contrib import RULES, panel_expressions
 from tests.ours import ours_binary
 from tests.patience import wait_until
 from tests.patient_client import patient_client

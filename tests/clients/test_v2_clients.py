@@ -9,7 +9,7 @@ import pytest
 from tests.clients.environments import python_environment
 from tests.clients.machine import need
 from tests.clients.running import PROGRAMS, node_with, run_program, run_program_on_both
-from tests.compat.test_v2_keys_real import find_etcd34
+from tests.compat.v2.test_v2_keys_real import find_etcd34
 from tests.ours import ours_binary
 
 FLAGS = ("--enable-v2",)

@@ -3,7 +3,7 @@
 The choices come from a seed, so two servers get the same. Tokens are the server's own: an operation names its user, and
 the player shows the token that this user got last, which may be void by then.
 
-Left out is what 3.5.1 decides otherwise than later versions, and thus than we do (tests/compat/test_auth_real.py has
+Left out is what 3.5.1 decides otherwise than later versions, and thus than we do (test_auth_real.py has
 the list): nested transactions of users, leases and prev_kv in their transactions, leases without a log-in, tokens while
 authentication is off.
 """

@@ -14,16 +14,16 @@ SHOWN: Final = {"text", "ini", "json", "yaml", "promql"}
 
 # Which test runs the blocks of a language in a page, or in one of its chapters.
 ELSEWHERE: Final = {
-    "console docs/start/getting-started.md": "e2e/test_readme.py",
-    "console docs/operate/cluster.md": "e2e/test_readme.py",
-    "console docs/deploy/authentication.md": "e2e/test_operate_pages.py",
-    "console docs/start/compatibility.md": "e2e/test_operate_pages.py",
-    "console docs/operate/monitoring.md": "e2e/test_operate_pages.py",
-    "console docs/start/secure-cluster.md": "e2e/test_operate_pages.py",
-    "console docs/operate/troubleshooting.md": "e2e/test_operate_pages.py",
-    "python docs/develop/python.md": "compat/test_python_client.py",
-    "python docs/develop/testing.md": "e2e/test_testing.py",
-    "sh docs/deploy/discovery.md": "compat/test_discovery_service_real.py",
+    "console docs/start/getting-started.md": "e2e/manual/test_readme.py",
+    "console docs/operate/cluster.md": "e2e/manual/test_readme.py",
+    "console docs/deploy/authentication.md": "e2e/manual/test_operate_pages.py",
+    "console docs/start/compatibility.md": "e2e/manual/test_operate_pages.py",
+    "console docs/operate/monitoring.md": "e2e/manual/test_operate_pages.py",
+    "console docs/start/secure-cluster.md": "e2e/manual/test_operate_pages.py",
+    "console docs/operate/troubleshooting.md": "e2e/manual/test_operate_pages.py",
+    "python docs/develop/python.md": "compat/client/test_python_client.py",
+    "python docs/develop/testing.md": "e2e/client/test_testing.py",
+    "sh docs/deploy/discovery.md": "compat/discovery/test_discovery_service_real.py",
     "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }

@@ -1,4 +1,4 @@
-"""Findings for facts that a test cannot cause in seconds; real clusters: tests/e2e/test_doctor.py."""
+"""Findings for facts that a test cannot cause in seconds; real clusters: tests/e2e/doctor/test_doctor.py."""
 
 from __future__ import annotations
 

@@ -11,13 +11,9 @@ from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.tree import UnknownCommand, find
 from etcdkit.cli.etcdctl import table as ctl
 from etcdkit.cli.etcdutl import table as utl
-from tests.compat import (
-    test_etcdctl_auth_real,
-    test_etcdctl_cluster_real,
-    test_etcdctl_lock_real,
-    test_etcdctl_real,
-    test_etcdutl_real,
-)
+from tests.compat.etcdctl import test_etcdctl_cluster_real, test_etcdctl_lock_real, test_etcdctl_real
+from tests.compat.security import test_etcdctl_auth_real
+from tests.compat.storage import test_etcdutl_real
 from tests.reference import REPOSITORY
 
 CTL_TESTS = (test_etcdctl_real, test_etcdctl_auth_real, test_etcdctl_cluster_real, test_etcdctl_lock_real)

@@ -1,4 +1,4 @@
-"""What a failed archive leaves behind; with members: tests/compat/test_backup_real.py."""
+"""What a failed archive leaves behind; with members: tests/compat/storage/test_backup_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""JSON with Go's texts. tests/compat/test_gateway_real.py holds many more against a real etcd."""
+"""JSON with Go's texts. tests/compat/api/test_gateway_real.py holds many more against a real etcd."""
 
 from __future__ import annotations
 

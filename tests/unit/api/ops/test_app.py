@@ -1,4 +1,4 @@
-"""The operations endpoints, answer by answer. tests/compat/test_ops_real.py compares them with the real etcd's."""
+"""The operations endpoints, answer by answer. test_ops_real.py compares them with the real etcd's."""
 
 from __future__ import annotations
 

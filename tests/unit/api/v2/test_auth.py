@@ -1,4 +1,4 @@
-"""Users and roles over HTTP; tests/compat/test_v2_auth_real.py compares all answers with the real etcd's."""
+"""Users and roles over HTTP; tests/compat/v2/test_v2_auth_real.py compares all answers with the real etcd's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Auth service on a running server. What each answer is, a real etcd tells: tests/compat/test_auth_real.py."""
+"""The Auth service on a running server. What each answer is, a real etcd tells: test_auth_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ETCDCTL_BEHAVE_AS, and the flags of etcd 3.6 and 3.7. Outputs: tests/compat/test_outputs_of_versions_real.py."""
+"""ETCDCTL_BEHAVE_AS, and the flags of etcd 3.6 and 3.7. Outputs: test_outputs_of_versions_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""New passwords from a standard input that is no terminal. tests/compat/test_etcdctl_auth_real.py shows the rest."""
+"""New passwords from a standard input that is no terminal. test_etcdctl_auth_real.py shows the rest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an operator reads when discovery failed. Against the real one: tests/compat/test_bootstrap_real.py."""
+"""What an operator reads when discovery failed. Against the real one: tests/compat/cluster/test_bootstrap_real.py."""
 
 from __future__ import annotations
 

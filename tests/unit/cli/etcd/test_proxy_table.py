@@ -1,4 +1,4 @@
-"""Defaults of the sub-commands' flags; `compat/test_tcp_gateway_real.py` compares the texts with the real program's."""
+"""Defaults of the sub-commands' flags; `test_tcp_gateway_real.py` compares the texts with the real program's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The layout of help pages; that it is cobra's: tests/compat/test_etcdutl_real.py."""
+"""The layout of help pages; that it is cobra's: tests/compat/storage/test_etcdutl_real.py."""
 
 from __future__ import annotations
 

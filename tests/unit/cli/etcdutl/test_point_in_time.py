@@ -1,4 +1,4 @@
-"""Times and folders on the command line; restores themselves: tests/compat/test_point_in_time_real.py."""
+"""Times and folders on the command line; restores themselves: tests/compat/storage/test_point_in_time_real.py."""
 
 from __future__ import annotations
 

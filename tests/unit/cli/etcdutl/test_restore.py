@@ -1,4 +1,4 @@
-"""What the flags of a restore mean; texts and effects against the real one: tests/compat/test_etcdutl_real.py."""
+"""What the flags of a restore mean; texts and effects against the real one: test_etcdutl_real.py."""
 
 from __future__ import annotations
 

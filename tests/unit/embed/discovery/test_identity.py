@@ -1,4 +1,4 @@
-"""Who a member is going to be. Against real clusters: tests/compat/test_bootstrap_real.py."""
+"""Who a member is going to be. Against real clusters: tests/compat/cluster/test_bootstrap_real.py."""
 
 from __future__ import annotations
 

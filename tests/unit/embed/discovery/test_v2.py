@@ -1,4 +1,4 @@
-"""Discovery through v2 keys, with a service that misbehaves. With a real one: tests/compat/test_bootstrap_real.py."""
+"""Discovery through v2 keys, with a service that misbehaves. With a real one: test_bootstrap_real.py."""
 
 from __future__ import annotations
 

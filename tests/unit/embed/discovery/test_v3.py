@@ -1,4 +1,4 @@
-"""Discovery through the v3 keys of one of our own members. With a real one: tests/compat/test_bootstrap_real.py."""
+"""Discovery through the v3 keys of one of our own members. With a real one: test_bootstrap_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What MemberList tells of registered proxies. Registration itself: `compat/test_grpc_proxy_real.py`."""
+"""What MemberList tells of registered proxies. Registration itself: `compat/proxy/test_grpc_proxy_real.py`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The proxy's own metrics; `compat/test_grpc_proxy_real.py` sees them move."""
+"""The proxy's own metrics; `compat/proxy/test_grpc_proxy_real.py` sees them move."""
 
 from __future__ import annotations
 

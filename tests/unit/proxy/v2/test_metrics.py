@@ -1,4 +1,4 @@
-"""Counts of requests; `compat/test_v2_proxy_real.py` compares their names with etcd's."""
+"""Counts of requests; `compat/v2/test_v2_proxy_real.py` compares their names with etcd's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What becomes of a log whose member is to be alone. Against a real one: tests/compat/test_bootstrap_real.py."""
+"""What becomes of a log whose member is to be alone. Against a real one: test_bootstrap_real.py."""
 
 from __future__ import annotations
 

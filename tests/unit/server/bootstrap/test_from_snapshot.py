@@ -1,6 +1,6 @@
 """Restores: what is refused leaves nothing; what is made is what a member's start expects.
 
-That real members start from it, and that it equals what etcd's own tool makes: tests/compat/test_restore_real.py.
+That real members start from it, and that it equals what etcd's own tool makes: test_restore_real.py.
 """
 
 from __future__ import annotations

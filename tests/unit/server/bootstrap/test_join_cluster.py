@@ -1,4 +1,4 @@
-"""What is asked of a cluster before joining or founding it. Against a real one: tests/compat/test_bootstrap_real.py."""
+"""What is asked of a cluster before joining or founding it. Against a real one: test_bootstrap_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What founders write. Byte by byte against a real cluster: tests/compat/test_bootstrap_real.py."""
+"""What founders write. Byte by byte against a real cluster: tests/compat/cluster/test_bootstrap_real.py."""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ class Log:
     ],
 )
 def test_versions(text: str, target: tuple[int, int]) -> None:
-    """Each was tried with a real 3.5.1 (see tests/compat/test_downgrade_real.py)."""
+    """Each was tried with a real 3.5.1 (see tests/compat/versions/test_downgrade_real.py)."""
     assert parse_target(text) == target
 
 

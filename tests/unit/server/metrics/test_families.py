@@ -1,4 +1,4 @@
-"""/metrics of a member, and the text format. tests/compat/test_ops_real.py compares families with the real etcd's."""
+"""/metrics of a member, and the text format. test_ops_real.py compares families with the real etcd's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a rescue begins with, and what it reports. Twenty-nine kinds of damage: tests/e2e/test_first_aid.py."""
+"""What a rescue begins with, and what it reports. Twenty-nine kinds of damage: tests/e2e/recovery/test_first_aid.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Users and roles in the buckets. A real member writes the same: tests/compat/test_log_of_a_real_etcd.py."""
+"""Users and roles in the buckets. A real member writes the same: tests/compat/storage/test_log_of_a_real_etcd.py."""
 
 from __future__ import annotations
 

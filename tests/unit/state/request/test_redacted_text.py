@@ -27,7 +27,7 @@ def entry(**request: object) -> str:
 
 
 def test_entries() -> None:
-    """The form was read from a real 3.5.1 (tests/compat/test_slow_log_real.py compares more of it)."""
+    """The form was read from a real 3.5.1 (tests/compat/monitoring/test_slow_log_real.py compares more of it)."""
     put = pb.PutRequest(key=b'a"\n\x01\xff', value=b"secret", lease=5, prev_kv=True)
     assert entry(put=put) == r'header:<ID:7 > put:<key:"a\"\n\001\377" value_size:6 lease:5 prev_kv:true >'
     assert entry(lease_grant=pb.LeaseGrantRequest(TTL=5, ID=26)) == (

@@ -1,4 +1,4 @@
-"""Keys and values as etcd stores them; compared with real files in tests/compat/test_bolt_real.py."""
+"""Keys and values as etcd stores them; compared with real files in tests/compat/storage/test_bolt_real.py."""
 
 from __future__ import annotations
 

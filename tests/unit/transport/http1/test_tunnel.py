@@ -1,4 +1,4 @@
-"""Proxies that do not do what they are asked. Those that do: tests/compat/test_discovery_tls_real.py."""
+"""Proxies that do not do what they are asked. Those that do: tests/compat/discovery/test_discovery_tls_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which request is taken and from whom; compat/test_peer_real.py compares the answers with a real etcd's."""
+"""Which request is taken and from whom; compat/cluster/test_peer_real.py compares the answers with a real etcd's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Cipher suites by Go's names. Which handshakes they let in stands in tests/compat/test_tls_real.py."""
+"""Cipher suites by Go's names. Which handshakes they let in stands in tests/compat/security/test_tls_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who gets in: what is checked after the handshake. See tests/compat/test_tls_real.py for the rest."""
+"""Who gets in: what is checked after the handshake. See tests/compat/security/test_tls_real.py for the rest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Each certificate of the table gets its verdict. tests/compat/test_certificates_real.py asks Go itself."""
+"""Each certificate of the table gets its verdict. tests/compat/security/test_certificates_real.py asks Go itself."""
 
 from __future__ import annotations
 

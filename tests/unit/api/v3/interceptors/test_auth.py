@@ -1,4 +1,4 @@
-"""What is asked of callers before a handler sees their call. All of it: tests/compat/test_auth_real.py."""
+"""What is asked of callers before a handler sees their call. All of it: tests/compat/security/test_auth_real.py."""
 
 from __future__ import annotations
 

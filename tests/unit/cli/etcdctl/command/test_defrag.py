@@ -1,4 +1,4 @@
-"""Flags of a defragmentation that do not fit together; with members: tests/compat/test_rolling_defrag_real.py."""
+"""Flags of a defragmentation that do not fit together; with members: test_rolling_defrag_real.py."""
 
 from __future__ import annotations
 

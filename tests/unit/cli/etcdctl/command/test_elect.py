@@ -1,4 +1,4 @@
-"""etcdctl elect: arguments. Elections beside the real etcdctl: tests/compat/test_etcdctl_lock_real.py."""
+"""etcdctl elect: arguments. Elections beside the real etcdctl: tests/compat/etcdctl/test_etcdctl_lock_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""etcdctl lock: arguments. Locks beside the real etcdctl: tests/compat/test_etcdctl_lock_real.py."""
+"""etcdctl lock: arguments. Locks beside the real etcdctl: tests/compat/etcdctl/test_etcdctl_lock_real.py."""
 
 from __future__ import annotations
 

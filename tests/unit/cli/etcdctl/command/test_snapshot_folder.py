@@ -1,4 +1,4 @@
-"""When a backup is due, and what is refused; with members: tests/compat/test_backup_real.py."""
+"""When a backup is due, and what is refused; with members: tests/compat/storage/test_backup_real.py."""
 
 from __future__ import annotations
 

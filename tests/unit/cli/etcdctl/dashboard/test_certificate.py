@@ -3,7 +3,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 from etcdkit.cli.etcdctl.dashboard.certificate import find_certificate_user
 from tests.certificates import Authority
-from tests.e2e.test_dashboard import lent
+from tests.e2e.dashboard.test_dashboard import lent
 from tests.patience import PATIENCE_SECONDS
 from tests.reference import free_port
 

@@ -1,4 +1,4 @@
-"""The client of `etcdctl dashboard`, beside the real etcd. The page itself: tests/e2e/test_dashboard.py."""
+"""The client of `etcdctl dashboard`, beside the real etcd. The page itself: tests/e2e/dashboard/test_dashboard.py."""
 
 from __future__ import annotations
 

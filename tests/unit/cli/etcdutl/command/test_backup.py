@@ -1,4 +1,4 @@
-"""`backup` of our own data directory. The words against the real one: tests/compat/test_etcdutl_directories_real.py."""
+"""`backup` of our own data directory. The words against the real one: test_etcdutl_directories_real.py."""
 
 from __future__ import annotations
 

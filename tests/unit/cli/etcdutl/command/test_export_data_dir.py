@@ -1,4 +1,4 @@
-"""`export-data-dir`: what it says. Real members on the result: tests/compat/test_export_data_dir_real.py."""
+"""`export-data-dir`: what it says. Real members on the result: tests/compat/storage/test_export_data_dir_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `hashkv` prints and refuses. Hashes against running members: tests/compat/test_etcdutl_directories_real.py."""
+"""What `hashkv` prints and refuses. Hashes against running members: test_etcdutl_directories_real.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""etcdutl snapshot: arguments; the rest is compared with the real one in tests/compat/test_etcdutl_real.py."""
+"""etcdutl snapshot: arguments; the rest is compared with the real one in tests/compat/storage/test_etcdutl_real.py."""
 
 from __future__ import annotations
 

@@ -1,0 +1,107 @@
+"""What lies in contrib/ works: the rules load, and no rule or panel names a metric that /metrics has not."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections.abc import Iterable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import yaml
+
+from etcdkit.server.metrics.families import FAMILIES
+from tests.clients.machine import find_program, need
+from tests.compat.monitoring.test_metrics_real import scrape
+from tests.ours import ours_binary
+from tests.reference import REPOSITORY
+from tests.reference_cluster import start_reference_cluster
+
+RULES: Final = REPOSITORY / "contrib/prometheus/alerts.yml"
+DASHBOARD: Final = REPOSITORY / "contrib/grafana/etcdkit.json"
+NAME: Final = re.compile(r"\b(?:etcd|etcdkit|grpc|process|os)_[a-z_]+\b(?!=)")
+LABELS: Final = re.compile(r"\{[^}]*\}|\((?:job|instance|grpc_|le|To|op)[^)]*\)")
+# Families whose children need what does not happen here, for their names are checked against the table.
+NEEDS_PEERS_OR_TLS: Final = ("etcd_network_", "etcdkit_certificate_")
+
+
+def rule_expressions() -> list[str]:
+    groups = yaml.safe_load(RULES.read_text())["groups"]
+    return [rule["expr"] for group in groups for rule in group["rules"]]
+
+
+def panel_expressions() -> list[str]:
+    panels = json.loads(DASHBOARD.read_text())["panels"]
+    return [target["expr"] for panel in panels for target in panel["targets"]]
+
+
+def metrics_named(expressions: Iterable[str]) -> set[str]:
+    return {name for text in expressions for name in NAME.findall(LABELS.sub("", text))}
+
+
+def family_of(name: str) -> str:
+    return re.sub(r"_(bucket|sum|count)$", "", name)
+
+
+def test_rules_and_panels_name_metrics_that_are_there() -> None:
+    known = {family.name for family in FAMILIES}
+    named = metrics_named([*rule_expressions(), *panel_expressions()])
+
+    assert len(named) > 25
+    assert {name for name in named if family_of(name) not in known} == set()
+
+
+def test_a_member_shows_the_metrics_that_are_named(tmp_path: Path) -> None:
+    with start_reference_cluster(
+        tmp_path, 1, binaries=[ours_binary("etcd")], flags=("--metrics=extensive",)
+    ) as cluster:
+        cluster.ctl("put", "key", "value")
+        kinds = scrape(cluster.members[0]).kinds
+    named = metrics_named([*rule_expressions(), *panel_expressions()])
+
+    absent = {name for name in named if family_of(name) not in kinds}
+    assert {name for name in absent if not name.startswith(NEEDS_PEERS_OR_TLS)} == set()
+
+
+def test_prometheus_takes_the_rules() -> None:
+    promtool = need("prometheus", partial(find_program, "promtool"))
+    done = subprocess.run([str(promtool), "check", "rules", str(RULES)], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_every_alert_says_for_how_long_how_bad_and_what() -> None:
+    for group in yaml.safe_load(RULES.read_text())["groups"]:
+        for rule in group["rules"]:
+            assert re.fullmatch(r"\d+m", rule["for"]), rule
+            assert rule["labels"]["severity"] in ("warning", "critical")
+            assert rule["annotations"]["summary"]
+
+
+def test_alerts_on_common_metrics_fire_only_for_etcd(tmp_path):
+    promtool = need("prometheus", partial(find_program, "promtool"))
+    series = {}
+    for job in ("etcd", "shop"):
+        call = f'job="{job}",grpc_type="unary",grpc_method="Put"'
+        series |= {
+            f'process_open_fds{{job="{job}"}}': "900+0x30",
+            f'process_max_fds{{job="{job}"}}': "1024+0x30",
+            f'grpc_server_handled_total{{{call},grpc_code="Internal"}}': "0+10x30",
+            f'grpc_server_handling_seconds_bucket{{{call},le="1"}}': "0+60x30",
+            f'grpc_server_handling_seconds_bucket{{{call},le="+Inf"}}': "0+60x30",
+        }
+    firing = {
+        "expr": 'count by (job) (ALERTS{alertstate="firing"})',
+        "eval_time": "25m",
+        "exp_samples": [{"labels": '{job="etcd"}', "value": 3}],
+    }
+    inputs = [{"series": name, "values": values} for name, values in series.items()]
+    test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [firing]}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+
+    done = subprocess.run(
+        [promtool, "test", "rules", tmp_path / "test.yml"], capture_output=True, text=True, check=False
+    )
+
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -1,0 +1,182 @@
+"""The advice of `etcdctl doctor` that changes users, or the flags of members: the finding goes, and no key is lost.
+
+Advice about faults is followed in test_doctor_faults.py, and the other `etcdctl` commands in test_doctor.py.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import ssl
+import subprocess
+import urllib.request
+from dataclasses import replace
+
+from etcdkit import Client, admin
+from etcdkit.admin.doctor.checks import CHECKS
+from etcdkit.base.errors import EtcdError
+from etcdkit.client.rpc import method
+from etcdkit.pb import rpc_pb2 as rpc
+from etcdkit.testing import EtcdCluster, EtcdServer
+from etcdkit.testing.member import describe
+from tests.certificates import Authority
+from tests.e2e.diverged_store import replace_in_store
+from tests.e2e.doctor.test_doctor import PATIENT, ctl
+from tests.e2e.slow_disk import slow_disk
+from tests.ours import ours_binary
+from tests.patience import PATIENCE_SECONDS, wait_until
+
+
+def connect(served, **settings):
+    return Client(served.target.endpoints, **{"timeout": PATIENCE_SECONDS, "ca": served.target.ca, **settings})
+
+
+def examine(client, check):
+    return admin.diagnose(client, skip=[name for name in CHECKS if name != check]).findings
+
+
+def find(client, check, text=""):
+    """Wait for a finding of that check, and return its command."""
+    found = wait_until(lambda: [it for it in examine(client, check) if it.check == check and text in it.text], check)
+    return found[0].command
+
+
+def check_is_mended(client, check):
+    wait_until(lambda: not examine(client, check), lambda: examine(client, check))
+    assert client.get("key").value == b"value"
+
+
+def flags_in(command, **values):
+    """Return the flags that are advised for etcd, with values for the words in capitals."""
+    words = re.search(r"\betcd((?: --\S+)+)", command)[1].split()
+    return [re.sub(r"(?<==)[A-Z_]+$", lambda word: str(values[word[0]]), word) for word in words]
+
+
+def add_flags(member, flags, **changes):
+    member._program = replace(member._program, flags=[*member._program.flags, *flags], **changes)
+
+
+def restart(member, flags, **changes):
+    member.kill()
+    add_flags(member, flags, **changes)
+    member.start()
+
+
+def paste(command, typed=""):
+    variables = {"PATH": f"{os.path.dirname(ours_binary('etcdctl'))}:{os.defpath}"}
+    command = command.replace("etcdctl ", f"etcdctl {PATIENT} ")
+    done = subprocess.run(command, shell=True, env=variables, input=typed, capture_output=True, text=True, check=False)
+    assert not done.returncode, done.stderr
+    return done.stdout
+
+
+def test_the_disk_the_history_the_quota_and_the_users_of_one_member(tmp_path, monkeypatch):
+    monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 2)
+    slow = " ".join(f"{name}={value}" for name, value in slow_disk(tmp_path, 250).items())
+    program = tmp_path / "etcd"
+    program.write_text(f'#!/bin/sh\nexec env {slow} {ours_binary("etcd")} "$@"\n')
+    program.chmod(0o755)
+    flags = ["--quota-backend-bytes=8000000"]
+    with EtcdServer(executable=str(program), flags=flags) as server, connect(server) as client:
+        [member] = server.members
+        client.put("key", "value")
+
+        flags = flags_in(find(client, "syncs"), DIR=tmp_path / "wal")
+        member.kill()
+        (member._data_directory / "member/wal").rename(tmp_path / "wal")
+        restart(member, flags, executable="")  # The usual program of tests does not wait for any disk.
+        check_is_mended(client, "syncs")
+
+        while client.maintenance.status().db_size < 6_600_000:
+            client.put("large", b"x" * 50_000)
+        restart(member, flags_in(find(client, "history")) + flags_in(find(client, "quota")))
+        check_is_mended(client, "history")
+        check_is_mended(client, "quota")
+
+        command = find(client, "authentication")
+        paste(command, typed="secret\nsecret\n")
+        assert not ctl(server, "get", "key", PATIENT).returncode, "pasted as it is, it must lock no client out"
+        paste(command.rpartition("then: ")[2])
+        with connect(server, user="root", password="secret") as root:
+            check_is_mended(root, "authentication")
+
+
+def test_the_v2_api_and_the_peer_port(tmp_path):
+    authority = Authority(tmp_path, "ca")
+    own, peer = authority.issue("client"), authority.issue("peer")
+    server = EtcdServer(tls=True, flags=["--enable-v2=true"])
+    mine = {"cert": str(own.cert), "key": str(own.key)}
+    # Doctor's request without a certificate is repeated until its time is over.
+    with server, connect(server, **mine) as client, connect(server, timeout=2, **mine) as hasty:
+        [member] = server.members
+        client.put("key", "value")
+        request = urllib.request.Request(f"https://{member.endpoint}/v2/keys/a", b"value=1", method="PUT")
+        context = ssl.create_default_context(cafile=server.target.ca)
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        urllib.request.urlopen(request, timeout=PATIENCE_SECONDS, context=context).close()
+
+        flags = flags_in(find(client, "authentication", "v2 API"), CA=authority.cert)
+        member.kill()
+        add_flags(member, flags)
+        member.launch()  # `start` would wait for an answer without a certificate.
+
+        command = find(hasty, "authentication", "peer port")
+        url = f"https://{member.peer_address}"
+        client.rpc.cluster.member_update(client.cluster.members()[0].id, [url])
+        member.kill()
+        add_flags(member, flags_in(command, CA=authority.cert, CERT=peer.cert, KEY=peer.key))
+        add_flags(member, [f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}"])
+        member.launch()
+        wait_until(lambda: not examine(hasty, "authentication"), "no port serves keys")
+        assert client.get("key").value == b"value"
+
+
+def test_a_lost_majority_then_too_few_members_then_their_versions_and_timing():
+    with EtcdCluster() as cluster, connect(cluster) as client:
+        client.put("key", "value")
+        survivor = cluster.leader()
+        lost = [member for member in cluster.members if member is not survivor]
+        for member in lost:
+            member.clear()
+
+        with Client(survivor.endpoint, timeout=2) as hasty:
+            flags = flags_in(find(hasty, "quorum", "a leader, and the cluster needs"))
+        survivor.kill()
+        usual = survivor._program
+        add_flags(survivor, flags)
+        survivor.launch()
+        survivor._program = usual  # Only once.
+
+        with Client(survivor.endpoint, timeout=PATIENCE_SECONDS) as alone:
+            flags = flags_in(find(alone, "quorum", "1 of 1"), ALL_MEMBERS=describe(cluster.members))
+            add_flags(lost[0], ["--behave-as=3.6"])
+            for member in lost:
+                add_flags(member, flags)
+                member.launch()
+            wait_until(lambda: sum(not it.is_learner for it in alone.cluster.members()) == 3, ignoring=EtcdError)
+        check_is_mended(client, "quorum")
+
+        restart(lost[0], flags_in(find(client, "versions"), VERSION="3.5"))
+        check_is_mended(client, "versions")
+
+        for member in client.cluster.members() * 3:
+            ctl(cluster, "move-leader", f"{member.id:x}", PATIENT)
+        flags = flags_in(find(client, "leader-changes"))
+        for member in cluster.members:
+            member.kill()
+            add_flags(member, flags)
+        cluster.start()
+        check_is_mended(client, "leader-changes")
+
+
+def test_a_member_with_another_user_at_the_same_auth_revision():
+    with EtcdCluster(2) as cluster, connect(cluster) as client:
+        client.rpc.call(method.USER_ADD, rpc.AuthUserAddRequest(name=b"the-right-user", password=b"secret"))
+        damaged = cluster.members[1]
+        wait_until(lambda: not examine(client, "hashes"), "both members have the user")
+        client.maintenance.defragment(damaged.endpoint)  # It commits the store.
+        damaged.kill()
+        replace_in_store(damaged._data_directory, b"the-right-user", b"the-wrong-user")
+        damaged.start()
+
+        assert sorted(paste(find(client, "hashes", "different users")).split()) == ["the-right-user", "the-wrong-user"]
