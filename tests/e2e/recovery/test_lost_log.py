@@ -73,7 +73,8 @@ def test_two_emptied_members_do_not_wait_for_each_other(tmp_path):
         start_until(holder, "is starting a new election")
 
         for member in others:
-            member.restart(flags=[EXISTING], wait=False)
+            member.flags = [EXISTING]
+            start_until(member, "has lost log entries")
 
         cluster.wait_until_healthy()
         check_same_keys(cluster, 3)
