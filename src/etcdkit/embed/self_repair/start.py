@@ -38,7 +38,7 @@ class SelfRepair:
         self._context = context
         self._record = context.record
         self._is_on = context.config.self_repair and not context.config.force_new_cluster
-        self._new_identity: Identity | None = None
+        self._known_identity: Identity | None = None
         self._has_waited = False
         self._has_repaired_store = False
 
@@ -56,7 +56,7 @@ class SelfRepair:
                 plan = decide(facts)
                 if isinstance(plan, StartRefusal):
                     raise plan
-                identity = self._new_identity or await find_identity(plan)
+                identity = self._known_identity or await find_identity(plan)
                 if self._is_on and (await self._repair_suspect(facts) or await self._guard_id(facts, identity)):
                     continue
                 server = open_server(plan, identity)
@@ -105,8 +105,8 @@ class SelfRepair:
     async def _replace(self, facts: Facts, cause: str) -> bool:
         from etcdkit.embed.self_repair.log_repair import take_new_id
 
-        self._new_identity = await take_new_id(self._context, facts, cause)
-        return self._new_identity is not None
+        self._known_identity = await take_new_id(self._context, facts, cause)
+        return self._known_identity is not None
 
     async def _guard_id(self, facts: Facts, identity: Identity) -> bool:
         """If the member has lost entries, replace it or wait, and return True."""
@@ -127,6 +127,8 @@ class SelfRepair:
         if facts.log.is_just_restored or not await self._replace(facts, "this member has lost log entries"):
             await wait_for_voters(self._context, place)
             self._has_waited = True
+            # Asking again would be slow: members that have waited together do not answer each other now.
+            self._known_identity = identity if joined else None
         return True
 
     # -- with a server
