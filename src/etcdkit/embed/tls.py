@@ -238,7 +238,8 @@ def _check_own_certificate(credentials: Credentials, config: Config, log: loggin
         effect = (
             "peers would refuse" if is_peer else "no client could connect with" if is_fatal else "clients may refuse"
         )
-        text = f"{effect} {path}{', which Go accepts and OpenSSL does not' * fault.is_valid_in_go}: {fault.text}"
+        difference = ", which upstream accepts and OpenSSL does not" if fault.is_valid_in_go else ""
+        text = f"{effect} {path}{difference}: {fault.text}"
         # A member that has run with it, perhaps alone, must start again.
         if is_fatal and fault.is_valid_in_go and not find_store_file(DataDir(config.data_path)):
             raise StartError(text)

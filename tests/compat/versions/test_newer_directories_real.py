@@ -56,7 +56,7 @@ def test_a_refused_start_changes_nothing(tmp_path, version):
             member.restart(binary=ours_binary("etcd"), flags=["--behave-as=3.5", *flags], wait=False)
             assert member.running.process.wait(PATIENCE_SECONDS) == 1
             said = member.log_path.read_text()
-            assert f"determined-cluster-version: {version[:3]}" in said and "damaged" not in said
+            assert f"determined-cluster-version: {version[:3]}" in said and "is corrupt" not in said
             assert read_files(member.data_dir) == before
 
 

@@ -174,7 +174,7 @@ def test_three_disks_are_wiped_in_turn_and_the_cluster_grows_to_five(tmp_path):
                 machine.start()
             site.wait_for_voters(5)
 
-        for step in ("founding the cluster", "removing the old id", "starting as a learner", "is a voter"):
+        for step in ("bootstrapping the cluster", "removing the old id", "starting as a learner", "is a voter"):
             assert step in site.machines[0].log
 
 

@@ -35,7 +35,7 @@ def test_the_command_in_the_refusal_saves_the_data(tmp_path: Path) -> None:
     again = start_reference_etcd(tmp_path, binary=ours_binary("etcd"), wait=False)
     assert again.process.wait(PATIENCE_SECONDS) == 1
     reason = json.loads((tmp_path / "default.log").read_text().splitlines()[-1])["error"]
-    assert "is damaged at offset" in reason
+    assert "is corrupt at offset" in reason
 
     before = files_below(data_dir)
     environment = clean_environment()

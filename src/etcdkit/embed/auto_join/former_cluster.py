@@ -35,8 +35,8 @@ ASK_PAUSE_SECONDS: Final = 0.5
 # A caller can claim any number of URLs, and each may cost a timeout.
 CALLER_URLS_MAX: Final = 4
 TWO_CLUSTERS_ADVICE: Final = (
-    "if the other cluster was given up, stop its members. If a cluster was founded while volumes were missing, choose "
-    "the data to keep; then mount the right volumes, or move the other cluster's data directories away"
+    "if the other cluster was given up, stop its members. If a cluster was bootstrapped while volumes were missing, "
+    "choose the data to keep; then mount the right volumes, or move the other cluster's data directories away"
 )
 
 

@@ -214,7 +214,7 @@ class Newcomer:
     def _found(self, founders: tuple[str, ...], cluster_id: int) -> Identity:
         self._store.save(Tickets(self._ticket, founders, cluster_id=cluster_id))
         own_id = format_id(self._identity.new_cluster().member_id)
-        log_info(self._log, "auto-join: no listed member had data; founding the cluster", local_member_id=own_id)
+        log_info(self._log, "auto-join: no listed member had data; bootstrapping the cluster", local_member_id=own_id)
         return replace(self._identity, cluster_id=cluster_id)
 
     # -- joining

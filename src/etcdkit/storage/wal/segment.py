@@ -230,7 +230,7 @@ class Segment:
         return not any(self.data[sector : sector + SECTOR_BYTES])
 
     def error(self, position: int, reason: str) -> LogRefused:
-        return LogRefused(f"wal: {self.name} is damaged at offset {position}: {reason}")
+        return LogRefused(f"wal: {self.name} is corrupt at offset {position}: {reason}")
 
 
 def _next_sector(position: int) -> int:

@@ -183,7 +183,7 @@ class Credentials:
             if is_odd or self._has_seen_odd_usage or (authorities and find_namesakes(authorities.content)):
                 from etcdkit.transport.tls.lenient import LenientContext  # the library is large
 
-                log_info(self._log, "using pyOpenSSL to verify clients as Go does", cert_file=pair.cert.path)
+                log_info(self._log, "using pyOpenSSL to verify clients as upstream does", cert_file=pair.cert.path)
                 return LenientContext(context, pair, authorities, self._alpn)
             trust(context, authorities)
             context.verify_mode = ssl.CERT_REQUIRED

@@ -137,7 +137,7 @@ def test_a_folder_is_verified_archive_by_archive(tmp_path: Path, capfd: pytest.C
     assert capfd.readouterr().out.count("is sound") == 2
 
     min(folder.iterdir()).write_bytes(b"damaged")
-    with pytest.raises(Exit, match="1 of 2 files are damaged"):
+    with pytest.raises(Exit, match="1 of 2 files are corrupt"):
         run(["snapshot", "verify", str(folder)])
 
 

@@ -50,7 +50,7 @@ def test_damage_in_the_middle_costs_only_what_it_hit(content: bytes, tmp_path: P
     lost = sorted(set(range(1, COUNT + 1)) - set(indexes(remains)))
     assert lost and lost[0] == 30 and len(lost) <= 4
     assert all(entry.data == b"%d" % entry.index * 30 for entry in remains.entries)
-    assert "is damaged at offset" in remains.faults[0] and not remains.is_end_damaged
+    assert "is corrupt at offset" in remains.faults[0] and not remains.is_end_damaged
     assert remains.reaches_from(0) == 29
 
 

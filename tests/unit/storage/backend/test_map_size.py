@@ -59,7 +59,7 @@ def test_too_few_addresses_are_not_called_damage(tmp_path):
 
     said = use_a_store(tmp_path, 250 * MIB).stderr
 
-    assert "ulimit -v" in said and "etcdutl" not in said and "damaged" not in said
+    assert "ulimit -v" in said and "etcdutl" not in said and "is corrupt" not in said
 
 
 def test_the_map_grows_with_the_file_but_not_under_a_view(tmp_path, monkeypatch):

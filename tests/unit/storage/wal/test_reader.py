@@ -103,6 +103,6 @@ def test_a_record_with_the_right_checksum_is_damage_only_if_its_form_is_known(da
     log = record.encode_frame(record.CRC, 0, None) + record.encode_frame(record.METADATA, crc, b"m")
     log += record.encode_frame(record.ENTRY, google_crc32c.extend(crc, data), data)
 
-    with pytest.raises(StorageError, match="is damaged" if is_damage else "a newer etcd") as caught:
+    with pytest.raises(StorageError, match="is corrupt" if is_damage else "a newer etcd") as caught:
         replay_segments(WalSnapshot(), [SegmentBytes("0.wal", 0, log)], 1)
     assert isinstance(caught.value, LogRefused) == is_damage  # only that gets the advice of a rescue

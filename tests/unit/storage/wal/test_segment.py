@@ -189,7 +189,7 @@ def test_a_length_beyond_the_file_is_refused_without_being_allocated(length: int
     pad = -length % 8
     field = length | (0x80 | pad) << 56 if pad else length
     data = log.data[:offset] + field.to_bytes(8, "little") + log.data[offset + 8 :]
-    with pytest.raises(StorageError, match=f"0.wal is damaged at offset {offset}: unexpected end of file"):
+    with pytest.raises(StorageError, match=f"0.wal is corrupt at offset {offset}: unexpected end of file"):
         read_bytes(data)
 
 

@@ -278,12 +278,12 @@ def test_damage_is_refused_and_nothing_is_touched(tmp_path: Path) -> None:
     damaged = bytearray(segment.read_bytes())
     damaged[300] ^= 4
     segment.write_bytes(damaged)
-    with pytest.raises(StorageError, match=rf"{segment.name} is damaged at offset \d+: "):
+    with pytest.raises(StorageError, match=rf"{segment.name} is corrupt at offset \d+: "):
         Wal.open(str(directory), WalSnapshot())
     assert segment.read_bytes() == damaged
     assert [path.name for path in directory.iterdir()] == [segment.name]
     # The lock is gone with the failed attempt: the next one fails for the same reason.
-    with pytest.raises(StorageError, match="is damaged"):
+    with pytest.raises(StorageError, match="is corrupt"):
         Wal.open(str(directory), WalSnapshot())
 
 

@@ -46,11 +46,11 @@ def run_verify(session: OfflineSession) -> None:
         try:
             summary = verify_archive(Path(name), check_hash=not session.flags.boolean("skip-hash-check"))
         except ArchiveDamaged as error:
-            print_error(safe_text(f"{name} is {'damaged' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
+            print_error(safe_text(f"{name} is {'corrupt' if os.path.lexists(name) else 'missing'}: {error}") + "\n")
             failures += 1
         else:
             print(json.dumps({"file": name, **asdict(summary)}) if is_json else _describe(name, summary))
-    problems = [f"{failures} of {len(names)} files are damaged"] * bool(failures) + gaps
+    problems = [f"{failures} of {len(names)} files are corrupt"] * bool(failures) + gaps
     if problems:
         raise Exit(ERROR, "\n".join(map(safe_text, problems)))
 

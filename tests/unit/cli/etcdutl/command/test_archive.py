@@ -50,7 +50,7 @@ def test_files_are_verified_even_behind_a_damaged_one(capfd: pytest.CaptureFixtu
         run(["snapshot", "verify", "bad", "old"])
     assert raised.value.code == ERROR
     output = capfd.readouterr()
-    assert output.out.startswith("old is sound") and output.err.startswith("bad is damaged: expected sha256")
+    assert output.out.startswith("old is sound") and output.err.startswith("bad is corrupt: expected sha256")
 
 
 @pytest.mark.parametrize(

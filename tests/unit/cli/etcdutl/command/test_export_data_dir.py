@@ -23,7 +23,7 @@ def test_a_damaged_log_names_the_command_that_helps(tmp_path: Path) -> None:
     with log.open("r+b") as file:
         file.seek(20)
         file.write(b"damage")
-    with pytest.raises(Exit, match="is damaged.*: etcdutl snapshot restore .*data --data-dir .*data.restored"):
+    with pytest.raises(Exit, match="is corrupt.*: etcdutl snapshot restore .*data --data-dir .*data.restored"):
         run(["export-data-dir", str(tmp_path / "new"), f"--data-dir={tmp_path / 'data'}"])
 
 
