@@ -46,8 +46,8 @@ def find_rebuild_index(facts: Facts) -> int | None:
     view.member = view.db = data_dir.member / "absent"
     if isinstance(decide(inspect(view)), Plan):
         return log.snapshot.index
-    # Then without the snapshots, too. Not after an import: they may be the only sign of what it brought.
-    if log.restore_index or log.id_file.import_digest or data_dir.imported_db.exists():
+    # Then without the snapshots, too. Unless the store began empty, they may be the only sign of an import.
+    if not log.id_file.began_empty or data_dir.imported_db.exists():
         return None
     view.snap = view.member
     plan = decide(inspect(view))

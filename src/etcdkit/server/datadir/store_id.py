@@ -1,9 +1,9 @@
 """The random ID that ties a store to its log. One copy is in the store, the other in `wal/store-id`.
 
 Cluster and member IDs cannot do that: they follow from the flags, so a cluster that is made again has the same ones.
-The log gets its copy first. The file has up to three words:
+The log gets its copy first. The file has these words:
 
-    ID [SHA-256 of the bbolt file that was imported for this log] [unlogged]
+    ID [SHA-256 of the bbolt file that was imported for this log] [unlogged] [began-empty]
 """
 
 from __future__ import annotations
@@ -19,15 +19,19 @@ ID_DIGITS: Final = 32
 # Two random IDs agree in so many digits with a chance of 1 in 10^22. So a few flipped bits do not make another ID.
 _EQUAL_DIGITS_MIN: Final = 24
 _UNLOGGED: Final = b"unlogged"
+_BEGAN_EMPTY: Final = b"began-empty"
 
 
 class IdFile(NamedTuple):
     store_id: bytes = b""
     import_digest: bytes = b""
     has_unlogged_data: bool = False  # the log began beside a database with keys, so it cannot rebuild the store
+    began_empty: bool = False  # it certainly did not. Earlier releases have recorded neither
 
     def encode(self) -> bytes:
         words = [self.store_id, self.import_digest, _UNLOGGED if self.has_unlogged_data else b""]
+        if self.began_empty:
+            words.append(_BEGAN_EMPTY)
         return b" ".join(filter(None, words))
 
 
@@ -35,8 +39,8 @@ def read_id_file(path: Path) -> IdFile:
     with storage_errors(f"cannot read {path}"):
         content = path.read_bytes() if path.exists() else b""
     words = content[ID_DIGITS:].split()
-    digest = next((word for word in words if word != _UNLOGGED), b"")
-    return IdFile(parse_id(content[:ID_DIGITS]), digest, _UNLOGGED in words)
+    digest = next((word for word in words if word not in (_UNLOGGED, _BEGAN_EMPTY)), b"")
+    return IdFile(parse_id(content[:ID_DIGITS]), digest, _UNLOGGED in words, _BEGAN_EMPTY in words)
 
 
 def make_id() -> bytes:
