@@ -203,6 +203,33 @@ def test_it_waits_for_room(tmp_path):
         check_same_keys(cluster, 25)
 
 
+def test_a_rebuild_does_not_begin_without_room(tmp_path):
+    with start_cluster(tmp_path, 1, small_disk=("m0", 200 * MIB)) as cluster:
+        [member] = cluster.members
+        with cluster.client() as client:
+            for number in range(6):
+                client.kv.put(b"large/%d" % number, b"x" * MIB)
+        put_keys(cluster, member, "key", 3)
+        member.stop()
+        cluster.disk.leave_free(3 * MIB)
+
+        # A false finding must not cost the intact store.
+        RecordFile(member.data_dir / "member").update(corrupt_mtime_ns=store_of(member).stat().st_mtime_ns)
+        member.start()
+        assert member.count("the last run found corruption") and not member.count(REBUILT)
+
+        member.stop()
+        change_in_place(store_of(member), b"value of key/1", b"VALUE of key/1")
+        code, log = run_to_exit(member)
+        assert code == 1 and "bytes are needed" in log.splitlines()[-1] and "Traceback" not in log, log
+        assert not old_store_of(member).exists() and cluster.disk.free_bytes > 2 * MIB
+
+        cluster.disk.leave_free(20 * MIB)
+        member.start()
+        assert count_repairs(member) == 1
+        check_same_keys(cluster, 9)
+
+
 def test_a_single_member_rebuilds_its_store_three_times_a_day(tmp_path):
     with start_cluster(tmp_path, 1) as cluster:
         [member] = cluster.members

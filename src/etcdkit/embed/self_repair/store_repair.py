@@ -6,6 +6,7 @@ import asyncio
 import random
 import time
 
+from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.steps import MustWait, repeat
 from etcdkit.embed.sd_notify import extending_start
@@ -34,6 +35,13 @@ async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_
         # A log that ends before the store lacks writes. And it cannot correct a store that differs from the peers'.
         may_rebuild = applied_index <= facts.log.last_index and not record.differs
         if may_rebuild and (index := files.find_rebuild_index(facts)) is not None:
+            try:
+                _check_room_to_rebuild(facts)
+            except OSError as error:
+                log_warn(context.log, "self-repair: cannot rebuild the store", error=str(error))
+                if may_wait:
+                    raise
+                return False  # the store is only suspect, so the checks of the start decide
             context.record.count_repair(time.time(), is_unchecked=True)
             files.set_store_aside(facts, index)
             log_warn(context.log, "self-repair: rebuilding the store from the WAL")
@@ -61,6 +69,13 @@ def _find_obstacle(facts: Facts) -> str:
     if database.is_bolt and facts.log.store_id:
         return "the store was replaced by another file, as for a restore"
     return ""
+
+
+def _check_room_to_rebuild(facts: Facts) -> None:
+    """The old store stays on the disk, and the same writes make the new one about as large."""
+    path = facts.database.path
+    size = path.stat().st_size if path.exists() else 0
+    check_room(facts.data_dir.snap, size, reserve_bytes=reserve_for(size))
 
 
 async def _download(context: RepairContext, facts: Facts, *, may_wait: bool) -> tuple[Message, int]:
