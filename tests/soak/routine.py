@@ -18,7 +18,7 @@ from tests.soak.locks import give_up_at_a_disconnected_member
 ELDER = 0
 # More than 256 commits, so that the numbers in LMDB's tree of free pages differ in more than one byte.
 SLOW_READER_SECONDS = 35
-# Long enough for a member to react to slow disks or links; then the requests are counted.
+# Long enough for a member to react to slow links; then the requests are counted.
 REACTION_SECONDS = 8
 OUTAGE_SECONDS_MAX = 60
 
@@ -176,9 +176,17 @@ class Routine:
         await self._expect_service("slow disks", 2)
         if self.board.ours():  # 0.4 gives up its leader here
             leader = await self.board.find_leader()
-            self.board.set_sync_ms(1500)
-            self.board.set_sync_ms(3000, leader)
-            await self._expect_service("very slow disks", REACTION_SECONDS)
+            self.load.is_idle = True  # under load, no follower catches up, so a harmful leader transfer would fail
+            async with self.board.client(leader) as client:
+                await retry(client.kv.get, b"logged in")
+                self.board.set_sync_ms(1500)
+                self.board.set_sync_ms(3000, leader)
+                for _ in range(6):
+                    with suppress(EtcdError):
+                        await client.kv.put(b"slow")
+                    await asyncio.sleep(2)
+            self.load.is_idle = False
+            await self._expect_service("very slow disks", 0)
         self.board.set_sync_ms(0)
         await self.board.wait_serving()
 
