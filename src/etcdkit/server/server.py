@@ -536,6 +536,7 @@ class Server:
         self._listener.tick(now)
         self._end_leaderless(now)
         self.upkeep.tick(now)
+        self._lease_clock.is_paused = self.leases.are_renewals_stalled
         self.leases.end_expired()
 
     def _end_leaderless(self, now: float) -> None:

@@ -14,6 +14,9 @@ t1 may be any time after t0, so this also holds for a leader transfer and for fa
 The round is a linearizable read, so entries that were committed when it began are applied when it ends: leases granted
 by the previous leader are known here. A confirmation is valid only in its own term. Concurrent callers share a round.
 
+With a slow disk, a round can be too old when it ends. It still serves the requests that arrived before t0: a lease is
+promised for its TTL from the client's request, and the next leader keeps it until t1 + TTL > t0 + TTL.
+
 A recent round is not enough to say that a lease does not exist: a new leader may have granted or extended it since.
 
 Upstream: EtcdServer.ensureLeadership, which asks every time.
@@ -51,26 +54,38 @@ class LeadershipCheck:
         self._term = 0
         self._confirmed_at = float("-inf")
         self._rounds_begun = self._confirmed_round = 0
+        self._asking_since: float | None = None
         self._round: asyncio.Future[bool] | None = None
 
     def is_confirmed(self, first_round: int = 0) -> bool:
         """Return whether a quorum confirmed this leader recently, so that it may renew and revoke leases."""
-        raft = self._raft
-        if self._confirmed_round < first_round:
-            return False
-        return raft.is_leader and raft.term == self._term and self._clock() - self._confirmed_at < self._fresh_seconds
+        return self.was_confirmed_since(first_round) and self._clock() - self._confirmed_at < self._fresh_seconds
 
     @property
     def is_asking(self) -> bool:
         """Whether a round is in progress."""
         return self._round is not None
 
+    @property
+    def is_overdue(self) -> bool:
+        """Whether the round in progress has already taken longer than a confirmation is valid."""
+        return self._asking_since is not None and self._clock() - self._asking_since >= self._fresh_seconds
+
+    @property
+    def next_round(self) -> int:
+        """The number of the first round that begins from now on."""
+        return self._rounds_begun + 1
+
+    def was_confirmed_since(self, first_round: int) -> bool:
+        """Return whether `first_round` or a later round confirmed this leader, however long it took."""
+        return self._confirmed_round >= first_round and self._raft.is_leader and self._raft.term == self._term
+
     async def wait_confirmed(self, *, anew: bool = False) -> bool:
         """Ask a quorum, unless it confirmed this leader recently. Return whether this member leads.
 
         With `anew`, only a round counts that begins after this call.
         """
-        first_round = self._rounds_begun + 1 if anew else 0
+        first_round = self.next_round if anew else 0
         if self.is_confirmed(first_round):
             return True
         if not self._raft.is_leader:
@@ -87,6 +102,7 @@ class LeadershipCheck:
         raft = self._raft
         term, began_at = raft.term, self._clock()
         self._rounds_begun += 1
+        self._asking_since = began_at
         is_confirmed = False
         try:
             await self._confirm()
@@ -96,5 +112,5 @@ class LeadershipCheck:
         except EtcdError:  # no quorum in time, or the member stops: then it does not lead
             pass
         finally:
-            self._round = None
+            self._round = self._asking_since = None
             answer.set_result(is_confirmed)

@@ -72,6 +72,11 @@ class Leases:
         self.expired_total = 0
         self.waits_for_term = False  # this member leads, and has not applied an entry of its term yet
 
+    @property
+    def are_renewals_stalled(self) -> bool:
+        """Whether renewals wait for an overdue leadership check. Leases must not age meanwhile."""
+        return self._leadership_check.is_overdue
+
     def on_leader_change(self, *, is_self: bool) -> None:
         self.waits_for_term = is_self
         self._lessor.demote()

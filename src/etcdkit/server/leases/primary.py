@@ -98,6 +98,9 @@ class LeasePrimary:
         return answers[0]
 
     async def _wait_ready(self, *, anew: bool = False) -> None:
-        if not await self._leadership_check.wait_confirmed(anew=anew):
+        own_round = self._leadership_check.next_round
+        if await self._leadership_check.wait_confirmed(anew=anew):
+            await self._apply_wait.wait()
+        # A slow round is enough if it began after this request. It has applied all that was committed by then.
+        elif not self._leadership_check.was_confirmed_since(own_round):
             raise NotPrimary
-        await self._apply_wait.wait()

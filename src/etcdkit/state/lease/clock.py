@@ -25,12 +25,14 @@ class LeaseClock:
         self._clock = clock
         self._looked_at = clock()
         self._now = self._looked_at
+        self.is_paused = False  # set while renewals are stalled for another reason
 
     def __call__(self) -> float:
         looked_at = self._clock()
         index = self._unfinished_index()
         if not index or index != self._index:
             self._index, self._limit = index, self._now + STEP_SECONDS_MAX
-        self._now = min(self._now + (looked_at - self._looked_at), self._limit)
+        if not self.is_paused:
+            self._now = min(self._now + (looked_at - self._looked_at), self._limit)
         self._looked_at = looked_at
         return self._now

@@ -187,3 +187,27 @@ def test_the_leader_answers_for_its_own_leases(tmp_path: Path) -> None:
             assert peer.requests == []
 
     run(scenario())
+
+
+def test_leases_do_not_age_while_renewals_wait_for_an_overdue_round(tmp_path):
+    async def scenario():
+        async with running_server(tmp_path) as (server, _):
+            grant(server, 1)
+            quorum, now, clock = QuorumRounds(server.service), 0.0, server.leases.clock
+            check = server.leases._leadership_check
+            check._confirm, check._clock = quorum.wait_linearizable, lambda: now
+            renewal = asyncio.create_task(server.leases.primary.renew(1))
+            await until(lambda: bool(quorum.rounds))
+            assert not server.leases.are_renewals_stalled
+
+            now += 2 * server.settings.election_timeout_seconds
+            await until(lambda: clock.is_paused)
+            paused_at = clock()
+            await asyncio.sleep(0.02)
+            assert clock() == paused_at
+
+            quorum.rounds[0].set_result(None)
+            assert await renewal == TTL_SECONDS
+            await until(lambda: clock() > paused_at)
+
+    run(scenario())

@@ -23,7 +23,7 @@ from etcdkit.server.leases.primary import LeasePrimary
 from etcdkit.state.lease.lessor import Lessor, NotPrimary
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend import Backend
-from tests.unit.event_loop import run
+from tests.unit.event_loop import run, until
 from tests.unit.server.leases.test_renewer import View
 from tests.unit.state.apply.machine import open_machine
 from tests.unit.state.mvcc.test_deletion import KEYS, fill
@@ -128,5 +128,35 @@ def test_keys_are_listed_although_one_write_in_slices_follows_another(tmp_path: 
 
     with open_machine(tmp_path) as machine:
         fill(machine)
+        machine.lessor.promote(0.0, 1.0)
+        run(scenario())
+
+
+@pytest.mark.parametrize("is_deposed", [False, True])
+def test_a_slow_round_serves_only_the_renewals_that_came_before_it(tmp_path, is_deposed):
+    """The leader's disk is slow: each round outlasts the election timeout, and apply never catches up."""
+
+    async def scenario():
+        view, tasks, now, rounds = View(), TaskOwner(lambda error: None), 0.0, asyncio.Semaphore(0)
+        view.is_leader, view.committed_index = True, 2
+        check = LeadershipCheck(view, confirm=rounds.acquire, clock=lambda: now, fresh_seconds=1.0, tasks=tasks)
+        primary = LeasePrimary(machine.lessor, check, ApplyWait(view), lambda: 0.0)
+        before = asyncio.create_task(primary.renew(7))
+        await until(lambda: check.next_round == 2)
+        after = asyncio.create_task(primary.renew(7))
+        now += 3
+        rounds.release()
+        assert await before == 10
+        await until(lambda: check.next_round == 3)
+        assert not after.done() and not primary.can_answer_now()
+
+        now += 3
+        view.term += is_deposed
+        rounds.release()
+        assert await asyncio.gather(after, return_exceptions=True) == [NotPrimary() if is_deposed else 10]
+        await tasks.close()
+
+    with open_machine(tmp_path) as machine:
+        machine.lessor.grant(7, 10)
         machine.lessor.promote(0.0, 1.0)
         run(scenario())
