@@ -73,6 +73,13 @@ def _tidy_snap(plan: Plan, log: logging.Logger) -> None:
     if plan.snapshot is not facts.log.snapshot:
         log_warn(log, "the .snap file is missing; made one without keys of the v2 API", index=plan.snapshot.index)
     if plan.action == Action.IMPORT:
+        if facts.unrecorded and not facts.log.is_intact:
+            log_warn(
+                log,
+                "the log of the restore is missing, so its cluster token, members and v2 keys are ignored; "
+                "to keep them, restore again with this member's --wal-dir",
+                path=str(facts.data_dir.wal),
+            )
         # Those of replaced data may have higher terms. The purge would then keep them, and remove the new ones.
         for path in facts.unrecorded:
             path.replace(f"{path}.unused")

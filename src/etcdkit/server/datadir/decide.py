@@ -68,7 +68,12 @@ class Plan:
         if not log.is_intact:
             return self.source.is_intact and self.source.index > 0
         is_first_start = self.action != Action.OPEN or not log.store_id
-        return is_first_start and self.snapshot.is_empty() and log.lacks_last_write(self.source)
+        if not is_first_start:
+            return False
+        # An entry adds at most one revision. This shows a restore even if upstream has written to it since.
+        if not log.restore_index and self.source.revision > self.applied_index + 1:
+            return True
+        return self.snapshot.is_empty() and log.lacks_last_write(self.source)
 
 
 def decide(facts: Facts) -> Plan | StartRefusal:
@@ -161,6 +166,10 @@ def _missing_database(facts: Facts) -> StartRefusal:
     database, log = facts.database, facts.log
     if facts.received and facts.received.error:
         return _refuse(facts, _UNUSABLE.get(facts.received.state, Reason.STORE_CORRUPT), facts.received.error)
+    if facts.unlinked_store:
+        command = shlex.join(["ln", "-s", str(facts.unlinked_store), str(database.path)])
+        text = f"{database.path} is missing, but there is a store at {facts.unlinked_store}. To use it, run: {command}"
+        return StartRefusal(Reason.STORE_MISSING, text)
     if log.start.index > log.restore_index:
         lack = f"the log begins after the snapshot at index {log.start.index}: the entries between are gone"
     else:

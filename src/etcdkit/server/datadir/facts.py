@@ -125,6 +125,7 @@ class Facts:
     second: DatabaseFacts | None = None  # `snap/db` beside such a store
     received: DatabaseFacts | None = None  # the `.snap.db` of `log.snapshot`, if `database` is behind that
     imported: DatabaseFacts | None = None  # `db.imported`, if `database` is absent
+    unlinked_store: Path | None = None  # see `find_unlinked_store`
     is_import_of_log: bool = False  # `imported` is provably the file that this log continues
     snap_files: list[Path] = field(default_factory=list)  # all `.snap` and `.snap.db`
     unrecorded: list[Path] = field(default_factory=list)  # `.snap` files after the last one that the log records

@@ -183,6 +183,7 @@ def _read_other_files(facts: Facts) -> None:
     if facts.database.state == State.ABSENT and data_dir.imported_db.exists():
         facts.imported = _read_file(data_dir.imported_db)
         facts.is_import_of_log = is_import_of_log(data_dir, log)
+    facts.unlinked_store = old_layout.find_unlinked_store(data_dir)
     facts.snap_files = sorted([*data_dir.snap.glob("*.snap"), *data_dir.snap.glob("*.snap.db")])
     last = max(((each.term, each.index) for each in log.recorded), default=(0, 0))
     later = {name: path for path in facts.snap_files if (name := parse_snap_name(path.name)) and name > last}

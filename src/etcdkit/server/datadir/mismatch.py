@@ -28,9 +28,10 @@ def find_mismatch(facts: Facts) -> StartRefusal | None:
     if cause is None:
         return None
     text = f"{cause}. Check --data-dir, --wal-dir and their volumes first"
-    if facts.database.is_intact:
+    if facts.database.is_intact and not _two_databases(facts):  # of two, it may be the outdated one
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
-        text += f". To make a new cluster from that database alone, run: {command}"
+        text += ". If the cluster has a quorum, replace this member"
+        text += f". Otherwise, to make a new cluster from that database alone, run: {command}"
     return StartRefusal(Reason.MISMATCH, text)
 
 

@@ -59,6 +59,14 @@ def is_expected(data_dir: DataDir) -> bool:
     return os.path.lexists(data_dir.member / _STORE) or (data_dir.snap / _SNAP_MARK).exists()
 
 
+def find_unlinked_store(data_dir: DataDir) -> Path | None:
+    """If the link `snap/db` to a store on another file system is gone, return its target, relative to `snap`."""
+    file = data_dir.member.resolve() / _STORE / data_dir.db.name
+    if os.path.lexists(data_dir.db) or not file.exists():
+        return None
+    return Path(os.path.relpath(file, data_dir.snap.resolve()))
+
+
 def has_checksums(file: Path) -> bool:
     """Return whether a store in either layout must have checksums."""
     if file.name == _DATA:

@@ -1,6 +1,7 @@
 """The rows of the table that test_states.py does not reach, and the commands that show or copy a directory."""
 
 import json
+import logging
 import os
 import re
 import shutil
@@ -11,6 +12,7 @@ import pytest
 
 from etcdkit.admin.advice import report_of
 from etcdkit.cli.common.exits import Exit
+from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
@@ -193,3 +195,23 @@ def test_an_unused_log_stops_neither_a_start_nor_a_defragmentation(tmp_path):
     serve(tmp_path, "later", wal_dir=wal_dir)
     utl("defrag", f"--data-dir={data_dir.path}")
     assert serve(tmp_path, wal_dir=wal_dir) == ["restored", "later"]
+
+
+@pytest.mark.parametrize("wal_dir", ["log", "data/member/wal"])
+def test_a_start_warns_if_it_ignores_the_log_of_a_restore(tmp_path, caplog, wal_dir):
+    data_dir = DataDir(restore(tmp_path, "restored").path, tmp_path / wal_dir)
+    log = logging.Logger("member")
+    log.addHandler(caplog.handler)
+    prepare_store(decide(inspect(data_dir)), log)
+    assert ("the log of the restore is missing" in caplog.text) == (wal_dir == "log")
+
+
+def test_a_lost_link_to_the_store_is_repaired_as_advised(data_dir, tmp_path):
+    os.renames(data_dir.db, data_dir.member / "store/db")
+    follow(decide(inspect(data_dir)))
+    assert data_dir.db.is_symlink() and serve(tmp_path) == KEYS
+
+
+def test_a_mismatch_advises_a_new_cluster_only_without_a_quorum(data_dir):
+    data_dir.id_file.write_text("0" * 32)
+    assert "If the cluster has a quorum, replace this member. Otherwise" in str(decide(inspect(data_dir)))

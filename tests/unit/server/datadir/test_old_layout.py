@@ -230,6 +230,7 @@ def test_an_old_copy_over_a_moved_directory_is_refused(old, tmp_path):
     serve(tmp_path)
     shutil.copytree(tmp_path / "copy", old.path, dirs_exist_ok=True)
     assert "there are two databases" in str(decide(inspect(old)))
+    assert "snapshot restore" not in str(decide(inspect(old)))  # it would restore the outdated one
     old.db.rename(tmp_path / "db")
     assert_moves(old, stored_keys(DataDir(tmp_path / "copy")))
 
