@@ -185,14 +185,19 @@ def test_a_rescue_from_the_imported_file_prefers_the_verified_records_of_the_sto
         assert (client.get("k").text, client.get("later").text) == ("good", "written-later")
 
 
-def test_a_log_that_upstream_began_beside_a_restored_db_is_not_served_alone(host):
-    host.restore_after_mistake(ours_binary("etcdutl"), "--bump-revision 1000 --mark-compacted")
+@pytest.mark.parametrize(
+    ("flags", "refusal"), [("--bump-revision 1000 --mark-compacted", "lacks the restored keys"), ("", "may lack some")]
+)
+def test_a_log_that_upstream_began_beside_a_restored_db_is_not_served_alone(host, flags, refusal):
+    host.restore_after_mistake(ours_binary("etcdutl"), flags)
     host.shell(ONLY_DB)
     assert host.swap("upstream's", go_etcd(GO_VERSIONS[0]) / "etcd") == "good"
     assert host.swap("ours") == "upstream's"
 
     host.shell("mv $M/snap unmounted")
-    with pytest.raises(RuntimeError, match="lacks the restored keys"):
+    with pytest.raises(RuntimeError, match=refusal):
         host.swap("wrong")
+    host.shell(f"{ours_binary('etcdutl')} snapshot restore $M/.. --data-dir rescued 2>report")
+    assert "UNCERTAIN: keys" in (report := (host.folder / "report").read_text()) or "MISSING: the keys" in report
     host.shell("mv -T unmounted $M/snap")
     assert host.swap("") == "ours"

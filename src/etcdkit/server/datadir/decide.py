@@ -155,7 +155,9 @@ def _choose_source(facts: Facts) -> tuple[Action, DatabaseFacts] | None:
         return Action.MOVE if facts.is_old_layout else Action.OPEN, database
     if received and received.is_intact:
         return Action.INSTALL, received
-    if not needed and not (imported and log.lacks_last_write(imported)):
+    # An imported database may have had keys before the log began, and not every such restore leaves a sign.
+    may_lack_keys = log.id_file.import_digest or (imported and log.lacks_last_write(imported))
+    if not needed and not may_lack_keys:
         return Action.CREATE, DatabaseFacts(path=facts.data_dir.db)
     if imported and imported.is_intact and facts.is_import_of_log and needed <= imported.index <= log.last_index:
         return Action.INSTALL, imported
@@ -172,6 +174,8 @@ def _missing_database(facts: Facts) -> StartRefusal:
         return StartRefusal(Reason.STORE_MISSING, text)
     if log.start.index > log.restore_index:
         lack = f"the log begins after the snapshot at index {log.start.index}: the entries between are gone"
+    elif log.id_file.import_digest and not (log.restore_index or log.id_file.has_unlogged_data):
+        lack = f"{facts.data_dir.wal} continues an imported database, and may lack some of its keys"
     else:
         lack = f"{facts.data_dir.wal} is the log of a restored member, which lacks the restored keys"
     if database.is_intact:

@@ -169,6 +169,7 @@ class _Work:
         self._apply_uncertain = apply_uncertain
         self._snapshot_indexes = _find_snapshot_indexes(data_dir, log)
         self._is_from_nothing = _is_from_nothing(facts, log)
+        self._was_imported = bool(facts.log.id_file.import_digest)
         self._log_end = log.entries[-1].index if log.entries else 0
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
@@ -260,6 +261,8 @@ class _Work:
             is_start_known = False
             if self._log.reaches_from(0):
                 self.missing.append("the keys with which this member was restored")
+        elif self._was_imported and not base.index:
+            self.uncertain.append("keys from before the log began: its database was imported, and may be of a restore")
         index = self._replay(replay, are_keys_whole) if is_start_known else start
         if index > start:
             self.notes.append(f"later requests from the log, up to raft index {index}")
