@@ -33,7 +33,7 @@ from tests.clients.machine import go_etcd
 from tests.e2e.diverged_store import replace_in_store
 from tests.e2e.slow_disk import slow_disk
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import start_reference_etcd
 
 # What holds for every cluster of a test, unless the test is about it.
@@ -334,6 +334,20 @@ def test_a_proxy_is_not_taken_for_a_member(tmp_path):
         with grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy:
             done = ctl(proxy, "doctor", only("members", "hashes"), PATIENT, f"--dial-timeout={PATIENCE_SECONDS}s")
             assert done.returncode == 0, done.stdout
+
+
+def test_a_load_balancer_in_front_of_hidden_members_is_no_lost_quorum(tmp_path):
+    path, closed = tmp_path / "etcd", f"http://127.0.0.1:{free_port()}"
+    path.write_text(f'#!/bin/sh\nexec {ours_binary("etcd")} "$@" --advertise-client-urls={closed}\n')
+    path.chmod(0o755)
+    checks = only("quorum", "commits", "members")
+    with (
+        EtcdCluster(executable=str(path)) as cluster,
+        grpc_proxy(cluster, tmp_path, "--advertise-client-url=") as proxy,
+    ):
+        wait_until(lambda: "is a load balancer" in ctl(proxy, "doctor", checks, "--command-timeout=2s").stderr)
+        both = Target([*cluster.endpoints, *proxy.endpoints])
+        assert report(both, [], checks, until=is_complete)["working_voters"] == 3
 
 
 def test_members_that_cannot_be_reached_from_here_are_no_lost_quorum(tmp_path):

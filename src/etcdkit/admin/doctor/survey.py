@@ -25,7 +25,7 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.pb.member_identity import MemberIdentity
+from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMember
 
 ResponseT = TypeVar("ResponseT")
 AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
@@ -45,6 +45,8 @@ class Survey:
         self._facts = facts
         self._context = access.ssl_context()  # for HTTP/1.1
         self._clients: dict[str, AsyncRpcClient] = {}
+        self._given: dict[str, int] = {}  # the member that has answered at each given endpoint
+        self._balancers: set[str] = set()  # URLs at which several members have answered
 
     async def run(self) -> None:
         """Raise ClusterRefused."""
@@ -54,6 +56,9 @@ class Survey:
             if facts.wants("certificates"):
                 self._read_own_certificates()
             await asyncio.gather(*map(self._read_member, facts.members))
+            if self._balancers and not any(each.answers for each in facts.voters):
+                url = min(self._balancers)
+                raise ClusterRefused(f"{url} is a load balancer: doctor needs each member's own address (--endpoints)")
             answering = [each for each in facts.members if each.status is not None]
             if facts.wants("hashes"):
                 await self._read_hashes()
@@ -92,7 +97,8 @@ class Survey:
             ids = ", ".join(f"{each}: {format_id(found.header.cluster_id)}" for each, found in lists.items())
             raise ClusterRefused(f"the endpoints belong to different clusters ({ids})")
         # A given endpoint is known to work from here; an advertised one may lie behind a firewall.
-        known = {found.header.member_id: each for each, found in lists.items()}
+        self._given = {each: found.header.member_id for each, found in lists.items()}
+        known = {member_id: each for each, member_id in self._given.items()}
         newest = max(lists.values(), key=lambda found: found.header.raft_term)
         members = sorted(newest.members, key=lambda member: (member.name, member.ID))
         facts.cluster_id = newest.header.cluster_id
@@ -132,11 +138,13 @@ class Survey:
     async def _read_member(self, each: MemberFacts) -> None:
         facts = self._facts
         # A given endpoint may be a proxy, which passes each request to another member.
-        if not each.endpoint or await self._read_status(each, [each.endpoint]):
+        given = [url for url, member_id in self._given.items() if member_id == each.member.ID]
+        if not given or await self._read_status(each, given) or each.endpoint in self._balancers:
             await self._read_status(each, list(each.member.clientURLs))
         reads = []
+        is_own_endpoint = each.endpoint and not each.other_cluster and each.endpoint not in self._balancers
         # Metrics have no cluster id. Without a status they tell whether the member runs: a login needs a quorum.
-        if each.endpoint and not each.other_cluster and (each.status is None or facts.wants(*METRIC_CHECKS)):
+        if is_own_endpoint and (each.status is None or facts.wants(*METRIC_CHECKS)):
             reads.append(self._read_metrics(each))
         if facts.wants("certificates"):
             reads.append(self._read_certificates(each))
@@ -149,7 +157,7 @@ class Survey:
 
     async def _read_status(self, each: MemberFacts, candidates: list[str]) -> bool:
         """Return whether another member has answered in its place."""
-        results = await asyncio.gather(*(_attempt(self._client(url).maintenance.status()) for url in candidates))
+        results = await asyncio.gather(*(_attempt(self._probe_status(url)) for url in candidates))
         _raise_if_refused([found for found in results if isinstance(found, EtcdError)])
         for url, found in zip(candidates, results, strict=True):
             if each.other_cluster:
@@ -162,6 +170,17 @@ class Survey:
                 if found.header.cluster_id != self._facts.cluster_id:
                     each.other_cluster = found.header.cluster_id
         return not all(isinstance(found, EtcdError) for found in results)
+
+    async def _probe_status(self, url: str) -> rpc.StatusResponse:
+        """Raise WrongMember at a load balancer, where one request may reach the right member by chance."""
+        status = self._client(url).maintenance.status
+        first = await status()
+        for found in await asyncio.gather(*(_attempt(status()) for _ in range(STATUS_PROBES))):
+            if not isinstance(found, EtcdError) and found.header.member_id != first.header.member_id:
+                self._balancers.add(url)
+        if url in self._balancers:
+            raise WrongMember("several members answer there")
+        return first
 
     def _describe_failure(self, each: MemberFacts, found: Answer | EtcdError) -> str:
         """Return why this is no answer of the member; nothing if it is one."""
