@@ -3,13 +3,14 @@
 from contextlib import closing
 
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.schema import buckets
 
 
 def replace_in_store(data_dir, old, new):
     """Replace bytes in all keys and values. Our store gets valid checksums, as after a bug in applying a request."""
     db = data_dir / "member/snap/db"
-    if db.exists():
+    if not is_lmdb(db):
         db.write_bytes(db.read_bytes().replace(old, new))
         return
     with closing(Backend.open(data_dir / "member")) as backend:

@@ -151,7 +151,7 @@ def test_a_data_directory_of_another_member(tmp_path: Path) -> None:
     with start_ours(tmp_path) as server, Client(server.endpoint) as client:
         code, words = refused(tmp_path / "second", f"--data-dir={server.data_dir}")
         assert (code, words["level"]) == (1, "fatal")
-        assert "locked by another process" in words["error"]
+        assert "is in use by a running member" in words["error"]
         assert client.status("KV/Put", pb.PutRequest(key=b"k").SerializeToString()) == (0, "")
         assert terminate(server) == -signal.SIGTERM
     with start_ours(tmp_path) as server, Client(server.endpoint) as client:

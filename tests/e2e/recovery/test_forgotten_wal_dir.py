@@ -18,7 +18,7 @@ def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
 
         member.restart(flags=[], wait=False)
         assert member.running.process.wait(PATIENCE_SECONDS) == 1
-        assert "Check --wal-dir first" in member.log_path.read_text()
+        assert "Check --wal-dir and its volume first" in member.log_path.read_text()
         assert not (member.data_dir / "member/wal").exists()
 
         member.restart(flags=flags)
@@ -28,7 +28,7 @@ def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
 def test_no_log_is_left_if_the_store_cannot_be_opened(tmp_path):
     async def scenario():
         async with open_member(tmp_path / "data", wal_dir=str(tmp_path / "wal")):
-            with pytest.raises(StorageError, match="in use by another process"):
+            with pytest.raises(StorageError, match="in use by a running member"):
                 async with open_member(tmp_path / "data"):
                     pass
 

@@ -8,6 +8,8 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
+import pytest
+
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, monotonic
@@ -234,7 +236,9 @@ def test_who_has_much_unread_is_put_off_though_the_handler_has_begun() -> None:
     assert pair.methods[PATH].started == 3, "each is counted once"
 
 
-def test_answers_that_cannot_be_put_off_end_the_connection_of_whom_nobody_reads() -> None:
+# A response counts as at most 4 MiB, so that a dozen large lists at once keep their connection.
+@pytest.mark.parametrize(("answer_mib", "queued_mib_max"), [(4, 64), (8, 97)])
+def test_answers_that_cannot_be_put_off_end_the_connection_of_whom_nobody_reads(answer_mib, queued_mib_max) -> None:
     waiting: list[Call] = []
     pair = Pair(unary=waiting.append)
     for number in range(20):
@@ -243,19 +247,19 @@ def test_answers_that_cannot_be_put_off_end_the_connection_of_whom_nobody_reads(
     pair.server.pause_writing()
 
     for call in waiting:
-        call.respond(bytes(8 << 20))
+        call.respond(bytes(answer_mib << 20))
         if pair.to_client.closed:
             break
 
     assert pair.to_client.closed
-    assert pair.server.queued_bytes <= 64 << 20
+    assert pair.server.queued_bytes <= queued_mib_max << 20
 
 
 def test_requests_behind_unread_answers_are_bounded() -> None:
     served = Served(UnaryMethod(lambda call: call.respond(bytes(20 << 20))))  # its client opens no window for that
 
-    served.session.data_received(some(requests(PATH, b""), 10_000))
-    for _ in range(1000):
+    served.session.data_received(some(requests(PATH, b""), 20_000))  # each of 16,384 open calls may wait
+    for _ in range(20_000):
         served.loop.turn()
 
     assert not served.session.alive, "refused again and again, it was told to calm down"
