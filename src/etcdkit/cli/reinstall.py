@@ -9,8 +9,7 @@ from __future__ import annotations
 import json
 import shlex
 import sys
-from importlib.metadata import PackageNotFoundError, distribution
-from importlib.util import find_spec
+from importlib.metadata import PackageNotFoundError, distribution, distributions
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
@@ -26,7 +25,7 @@ def describe_reinstall() -> str:
     if installer == "uv":
         command = ["uv", "pip", "install", "--python", sys.executable, "--reinstall-package=etcdkit", "--no-cache"]
     else:
-        pip = [sys.executable, "-m", "pip"] if find_spec("pip") else ["pip", "--python", sys.executable]
+        pip = [sys.executable, "-m", "pip"] if any(distributions(name="pip")) else ["pip", "--python", sys.executable]
         command = [*pip, "install", "--force-reinstall", "--no-cache-dir"]
     if not source:
         return f"run in a checkout of etcdkit: {shlex.join([*command, '.[server]'])}"
