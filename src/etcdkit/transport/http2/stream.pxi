@@ -363,6 +363,10 @@ cdef class Stream:
         else:
             self.expired = True
             self.reset(CANCEL)
+            # nghttp2 closes the stream when it has sent the reset, which is never if the server does not read.
+            if not self.gone and self.handler is not None:
+                self.error = CANCEL
+                self.raise_event(EVENT_CLOSE)
 
     # ---- bytes going out
 
