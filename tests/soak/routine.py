@@ -122,7 +122,8 @@ class Routine:
                 await run(etcdutl, "backup", "--with-v3", f"--data-dir={source}", f"--backup-dir={target}")
             case "rescue":
                 report = await run(etcdutl, "snapshot", "restore", source, f"--data-dir={target}")
-                assert "the database is whole" in report and "MISSING" not in report, report
+                assert "the database is whole" in report or f"keys from {source}/member/s" in report, report
+                assert not any(sign in report for sign in ("MISSING", "corrupt", "were lost")), report
         await asyncio.to_thread(shutil.rmtree, target)
 
     async def restart_after_a_slow_snapshot(self):
