@@ -440,6 +440,7 @@ class BlockingChannel:
             session.connection_made(_SocketTransport(sock))
             if waits_for_server:
                 yield from _read_preface(sock, session)
+            sock.setblocking(True)  # eventlet's TLS socket would stay non-blocking after `settimeout`
         except BaseException:
             session.connection_lost(None)
             sock.close()
