@@ -162,6 +162,10 @@ def test_who_is_refused_is_told_the_same(cluster: Cluster, tmp_path: Path, case:
             arguments.append(f"--initial-advertise-peer-urls={free}")
         seen.append([line.replace(token, "dir") for line in complaints(binary, name, free, arguments, tmp_path / kind)])
 
+    if case == "already served":  # ours adds the way out to upstream's text
+        advice = re.compile(r"\. To replace this member, .* --initial-cluster-state=existing")
+        assert advice.search(seen[1][-1])
+        seen[1] = [advice.sub("", line) for line in seen[1]]
     assert seen[1] == seen[0]
     assert seen[0], "it did start"
 

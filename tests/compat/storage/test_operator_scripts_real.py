@@ -123,7 +123,6 @@ def test_after_a_migration_upstream_refuses_and_changes_nothing(host, version):
         ("rm -r $M/snap $M/wal; cp -r cold/* $M", "old"),
         ("cp -r cold/* $M", "old"),
         ("cp cold/snap/db $M/snap", "new"),
-        ("rm -r $M/snap", "new"),
         ("mv $M was; mkdir $M; cp -r was/snap was/wal $M", "new"),
         ("rm $M/wal/store-id", "new"),
     ],
@@ -136,6 +135,22 @@ def test_other_scripts_give_the_data_that_upstream_would_serve(host, script, ser
     host.shell(script)
 
     assert host.swap("") == served
+
+
+def test_a_log_alone_is_served_unless_it_continues_an_import(host):
+    """Upstream serves both. But the second may have begun beside a restored database, whose keys it would lack."""
+    host.swap("ours")
+    host.shell("rm -r $M/snap")
+    assert host.swap("") == "ours"
+
+    host.shell("rm -r $M")
+    host.swap("old", reference_binary("etcd"))
+    host.swap("new")
+    host.shell("rm -r $M/snap")
+    with pytest.raises(RuntimeError, match="may lack some of its keys"):
+        host.swap("")
+    host.shell(f"mv data old; {ours_binary('etcdutl')} snapshot restore old --data-dir data")
+    assert host.swap("") == "new"
 
 
 @pytest.mark.parametrize("flag", ["--name=default", "--auto-join"])
