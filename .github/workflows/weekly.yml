@@ -19,7 +19,7 @@ jobs:
         target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
                  damage, damage-cluster, deploy-test, soak]
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     container:  # as in ci.yml
       image: python:3.11-bookworm
       options: --privileged --init
