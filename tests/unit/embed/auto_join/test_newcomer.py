@@ -190,7 +190,7 @@ def test_two_new_machines_join_one_after_the_other_although_all_start_at_once(ma
 
     site.found(4, 5)
 
-    assert sorted(number for number, step in site.steps if "founding" in step) == [1, 2, 3]
+    assert sorted(number for number, step in site.steps if "bootstrapping" in step) == [1, 2, 3]
 
 
 def test_a_member_keeps_its_old_id_while_another_is_a_learner(make_site):
