@@ -96,7 +96,7 @@ def _anonymous(result: Result) -> str:
 
 def _failed(result: Result) -> str:
     ours, theirs = (result.failed(one) for one in (Contender.OURS, Contender.ETCD))
-    return NOTHING if ours is None or theirs is None else f"{ours} / {theirs}"
+    return NOTHING if ours is None else f"{ours} / {NOTHING if theirs is None else theirs}"
 
 
 def plain(cells: list[list[str]]) -> str:
