@@ -252,6 +252,10 @@ class GuardedHttp(HttpToolsProtocol):
             self._half_closed_timer.cancel()
         self._rest = b""
         self._plain_reply.lose()
+        # Only the garbage collector frees this object, and it runs rarely. A head of tiny fields takes a megabyte.
+        is_head_in_use = self.cycle is not None and self.cycle.scope is self.scope and not self.cycle.response_complete
+        if self.headers and not is_head_in_use:
+            self.headers.clear()
         super().connection_lost(exc)
 
     def eof_received(self) -> bool:  # type: ignore[override]
