@@ -41,6 +41,7 @@ class Connection:
     def __init__(self, channel):
         self.put = channel.unary_unary("/etcdserverpb.KV/Put", pb.PutRequest.SerializeToString)
         self.range_size = channel.unary_unary("/etcdserverpb.KV/Range", pb.RangeRequest.SerializeToString, len)
+        self.txn_size = channel.unary_unary("/etcdserverpb.KV/Txn", pb.TxnRequest.SerializeToString, len)
         self.watch = channel.stream_stream(
             "/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString
         )
@@ -116,6 +117,22 @@ def test_reads_and_writes_wait_behind_huge_lists(connection):
 
     assert not failures([*writes, *lists, *reads])
     assert all(call.result() > 60 * MIB for call in lists)
+
+
+def test_all_writes_of_an_api_server_may_conflict_on_a_large_value(cluster, connection):
+    connection.put(pb.PutRequest(key=b"contended", value=bytes(1_500_000)), timeout=PATIENCE_SECONDS)
+    update = pb.TxnRequest(
+        compare=[{"key": b"contended", "target": "MOD", "mod_revision": 1}],
+        success=[{"request_put": {"key": b"contended"}}],
+        failure=[{"request_range": {"key": b"contended"}}],
+    )
+
+    with cluster.members[1].running.paused():
+        calls = start(connection.txn_size, update, 200)
+        time.sleep(0.5)
+
+    assert not failures(calls)
+    assert all(call.result() > 1_500_000 for call in calls)
 
 
 def test_calls_above_the_limit_of_open_calls_wait(cluster, connection):

@@ -87,8 +87,10 @@ class Pair:
         unary: Callable[[Call], None] | None = None,
         stream: Callable[[Call], Any] | None = None,
         client_limits: dict[str, Any] | None = None,
+        beside: Pair | None = None,
         **limits: Any,
     ) -> None:
+        """With `beside`, this is a further connection to that pair's server."""
         self.methods: dict[bytes, UnaryMethod | StreamMethod] = {}
         if unary is not None:
             self.methods[b"/s/Unary"] = UnaryMethod(unary)
@@ -96,6 +98,8 @@ class Pair:
             self.methods[b"/s/Stream"] = StreamMethod(stream)
         methods: Any = dict(self.methods)
         self.server_endpoint = Endpoint(None, server=True, methods=methods, hooks=ServerHooks(), **limits)
+        if beside is not None:
+            self.server_endpoint = beside.server_endpoint
         new_endpoint, new_session = load_implementation()
         self.client_endpoint = new_endpoint(
             None,

@@ -127,11 +127,28 @@ def test_only_responses_behind_a_huge_one_count_as_unread(size, stays_open):
         pair.start(b"")
     pair.exchange()
 
-    waiting.pop().respond([bytes(1 << 20)] * 60)
+    waiting.pop().respond([bytes(1 << 20)] * 400)
     for call in waiting:
         call.respond(bytes(size))
 
     assert pair.server.alive == stays_open
+
+
+def test_connections_share_the_reserve_for_unread_responses():
+    waiting = []
+    first = Pair(unary=waiting.append)
+    second, modest = Pair(beside=first), Pair(beside=first)
+    response = bytes(1 << 20)
+
+    for pair, count in [(first, 300), (second, 60), (modest, 40)]:
+        for _ in range(count):
+            pair.start(b"")
+        pair.exchange()
+        pair.server.pause_writing()
+        while waiting:
+            waiting.pop().respond(response)
+
+    assert [pair.server.alive for pair in (first, second, modest)] == [True, False, True]
 
 
 def test_error_raised_by_the_handler_becomes_the_status() -> None:

@@ -236,18 +236,18 @@ def test_who_has_much_unread_is_put_off_though_the_handler_has_begun() -> None:
     assert pair.methods[PATH].started == 3, "each is counted once"
 
 
-# A response counts as at most 4 MiB, so that a dozen large lists at once keep their connection.
-@pytest.mark.parametrize(("answer_mib", "queued_mib_max"), [(4, 64), (8, 97)])
+# The shared reserve, and the response that exceeds it.
+@pytest.mark.parametrize(("answer_mib", "queued_mib_max"), [(4, 324), (8, 328)])
 def test_answers_that_cannot_be_put_off_end_the_connection_of_whom_nobody_reads(answer_mib, queued_mib_max) -> None:
     waiting: list[Call] = []
     pair = Pair(unary=waiting.append)
-    for number in range(20):
+    for number in range(100):
         pair.start(b"%d" % number)
     pair.exchange()
     pair.server.pause_writing()
 
     for call in waiting:
-        call.respond(bytes(answer_mib << 20))
+        call.respond([bytes(1 << 20)] * answer_mib)
         if pair.to_client.closed:
             break
 

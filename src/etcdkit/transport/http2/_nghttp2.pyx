@@ -202,8 +202,11 @@ cdef size_t SENT_BYTES_MAX = 256 * 1024
 cdef int SOCKET_UNSENT_BYTES = 65536
 # The largest message that a stream with nothing unsent may still write on a crowded connection.
 cdef size_t LITTLE_BYTES = 65536
-# Answers that may be added while a connection has too much unread data; then it is dropped. The last one is not counted.
+# Answers that may be added while a connection has too much unread data. The last one is not counted.
 cdef size_t EXCESS_BYTES_MAX = 32 << 20
+# What the connections beyond that limit may hold together. Kubernetes' API server has up to 200 writes in flight, and
+# each one that meets a conflict returns a value of up to 1.5 MiB.
+cdef size_t SHARED_EXCESS_BYTES_MAX = 320 << 20
 # A member computes four large lists at once, and all may be for one connection.
 cdef size_t COUNTED_ANSWER_BYTES_MAX = 4 << 20
 # Header fields that a connection remembers from one call to the next: the default size of HPACK's table.

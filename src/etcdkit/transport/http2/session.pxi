@@ -2,6 +2,16 @@
 # Longer than 500 lines because Cython wants all methods of a class in one place.
 
 
+cdef size_t shared_excess_bytes(Endpoint endpoint):
+    """Return the unread bytes of all connections that have exceeded their own limit."""
+    cdef Session session
+    cdef size_t size = 0
+    for session in endpoint.live:
+        if session.excess_bytes > EXCESS_BYTES_MAX:
+            size += session.queued_bytes
+    return size
+
+
 cdef class Session:
     """A connection of a server or a client. Without a loop, any object with write() and close() can be its transport."""
 
@@ -195,7 +205,7 @@ cdef class Session:
             self.excess_bytes = 0
         elif self.excess_bytes <= EXCESS_BYTES_MAX or queued_before <= self.endpoint.queued_bytes_max + EXCESS_BYTES_MAX:
             self.excess_bytes += min(self.queued_bytes - queued_before, COUNTED_ANSWER_BYTES_MAX)
-        elif not self.closing and self.endpoint.server:
+        elif not self.closing and self.endpoint.server and shared_excess_bytes(self.endpoint) > SHARED_EXCESS_BYTES_MAX:
             self.abort("the peer does not read what it asked for")
 
     # ---- sending
