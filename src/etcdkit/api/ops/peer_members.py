@@ -36,6 +36,7 @@ from etcdkit.base.errors import (
     TimeoutDueToLeaderFail,
 )
 from etcdkit.base.ids import format_id
+from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_warn
 from etcdkit.state.mvcc.hash_kv import KvHash
 
@@ -130,6 +131,8 @@ class _Endpoints:
             text = _inner_text(error)
             log_warn(self._log, "failed to get hashKV", requested_revision=revision, error=text)
             return error_response(text, 400)
+        except StorageError as error:  # the member reports it, and exits
+            return error_response(str(error), 500)
         response = json_response(self._describe(result))
         response.headers[CLUSTER_ID_HEADER] = self._cluster[CLUSTER_ID_HEADER]
         return response

@@ -18,6 +18,7 @@ from etcdkit.base.errors import (
     NoLeader,
     Timeout,
 )
+from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.state.mvcc.hash_kv import KvHash
 from tests.unit.api.ops.asgi import Reply, call
@@ -131,6 +132,12 @@ def test_a_hash() -> None:
         '{"header":{"cluster_id":171,"member_id":5,"revision":9,"raft_term":3},"hash":77,"compact_revision":-1}'
     )
     assert member.asked == [4]
+
+
+def test_a_hash_that_meets_corruption_is_an_error_response():
+    reply = Member(StorageError("db is corrupt")).ask("/members/hashkv", body=b"{}")
+
+    assert (reply.status, reply.body) == (500, "db is corrupt\n")
 
 
 def test_zeros_are_left_out() -> None:
