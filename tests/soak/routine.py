@@ -34,7 +34,7 @@ class Routine:
             self.idle,
             self.compact,
             self.defragment,
-            self.restart,
+            self.rolling_restart,
             self.restart_after_a_slow_snapshot,
             self.replace,
             self.disconnect_the_leader,
@@ -85,9 +85,13 @@ class Routine:
 
     # -- members
 
-    async def restart(self, number=None, binary=None):
+    async def rolling_restart(self):
+        for number in range(self.board.size):
+            if number != ELDER:
+                await self.restart(number)
+
+    async def restart(self, number, binary=None):
         board = self.board
-        number = self._choose_victim() if number is None else number
         if self.chance.random() < 0.5:
             await self._move_leader(number)
         member = board.members[number]
