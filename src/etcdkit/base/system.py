@@ -31,6 +31,8 @@ NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOT
 _SYNC_FILE_RANGE_WRITE: Final = 2
 # About what a socket takes at once. What it does not take is read again.
 _COPY_BYTES_MAX: Final = 256 * 1024
+# Linux cuts a longer hint down to the disk's read-ahead, which has this default.
+_PREFETCH_BYTES_MAX: Final = 128 * 1024
 
 
 # -- files
@@ -58,10 +60,19 @@ def fdatasync(fd: int) -> None:
 
 
 def prefetch(fd: int, offset: int, size_bytes: int) -> None:
-    """Start to read this range into the page cache, without waiting. The fallback does nothing."""
+    """Start to read this range into the page cache. The fallback does nothing."""
     if IS_LINUX:
         with suppress(OSError, OverflowError):  # only a hint: the read reports what is wrong
-            os.posix_fadvise(fd, offset, size_bytes, os.POSIX_FADV_WILLNEED)
+            end = offset + size_bytes
+            for start in range(offset, end, _PREFETCH_BYTES_MAX):
+                os.posix_fadvise(fd, start, min(end - start, _PREFETCH_BYTES_MAX), os.POSIX_FADV_WILLNEED)
+
+
+def enlarge_pipe(fd: int, size_bytes: int) -> None:
+    """Let a pipe hold so much, if that is allowed. The fallback keeps the system's size."""
+    if IS_LINUX:
+        with suppress(OSError):
+            fcntl.fcntl(fd, fcntl.F_SETPIPE_SZ, size_bytes)
 
 
 def start_writeback(fd: int, offset: int, size_bytes: int) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-# A chunk ends early if its values have this size.
-CHUNK_BYTES: Final = 1024 * 1024
+# A chunk ends early if its values have this size. It then stays in the processor's cache until it is used.
+CHUNK_BYTES: Final = 256 * 1024
 
 
 def take_chunk(items: Iterator[Any], size: int) -> list[tuple[bytes, bytes]]:

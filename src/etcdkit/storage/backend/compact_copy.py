@@ -100,6 +100,7 @@ class CompactCopy:
 def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
     """Yield what LMDB writes. It can write only to a descriptor, and blocks meanwhile."""
     read_end, write_end = os.pipe()
+    system.enlarge_pipe(write_end, 4 * PIECE_BYTES)  # the two threads then wake each other less often
 
     def write() -> None:
         try:

@@ -31,8 +31,8 @@ from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
 
-# Received bytes that may wait: a few of the pieces that a thread writes at once.
-WAITING_BYTES_MAX: Final = 4 << 20
+# Received bytes that may wait. They are joined for one write, and from 4 MiB on, each join would need fresh pages.
+WAITING_BYTES_MAX: Final = 2 << 20
 _NAMES_TRIED_MAX: Final = 100
 
 

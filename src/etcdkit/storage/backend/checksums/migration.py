@@ -30,7 +30,7 @@ from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
 
-# Chunks between two commits: at most about 100 MiB of records, which a kill makes us read again.
+# Chunks between two commits: at most about 25 MiB of records, which a kill makes us read again.
 STEP_CHUNKS: Final = 100
 PROGRESS_SECONDS: Final = 2.0
 # The room for one record's checksum, with its share of a block and of a page.

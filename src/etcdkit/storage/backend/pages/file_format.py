@@ -24,7 +24,7 @@ _HEAD_BYTES_MAX: Final = 64
 
 def is_lmdb(path: Path) -> bool:
     """Return whether a file is a store, not a bbolt file. The first meta page that is left decides."""
-    with suppress(OSError), path.open("rb") as file:  # whoever opens the file next reports the error
+    with suppress(OSError), path.open("rb") as file:  # the next open reports the error
         for offset in (0, *PAGE_SIZES):
             file.seek(offset)
             head = file.read(_HEAD_BYTES_MAX)
@@ -40,7 +40,7 @@ def read_format(path: Path) -> int:
     try:
         with path.open("rb") as file:
             data = file.read(PAGE_SIZES[-1] + _HEAD_BYTES_MAX)
-    except OSError:  # a new store; or whoever opens the file next reports it
+    except OSError:  # a new store; or the next open reports it
         return OWN_FORMAT
     at = data.find(struct.pack("<I", MAGIC), 0, _HEAD_BYTES_MAX)
     mark = data[at : at + 8]

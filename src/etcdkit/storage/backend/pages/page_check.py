@@ -2,7 +2,8 @@
 
 A page that is in use must not be listed as free: the next commit would overwrite it.
 
-Only the heads of pages are read: about a second per GiB. The member's start reads all keys afterwards anyway.
+Only the heads of pages are checked. The member's start reads all records afterwards anyway, so the whole file is
+prefetched: a disk reads it faster in order than tree by tree.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ def _find_damaged_page(path: Path, size: int) -> int | None:
         free = read_free_pages(file, file.roots[0])
         if free is None or root in free:
             return file.roots[0].free_root
+        file.prefetch(0, file.count_pages())
         databases = [node.value for node in nodes_of(file, page, set())[0] if node.is_database and node.value]
         for value in databases:
             damaged = _walk(file, int.from_bytes(value[40:48], "little"), free)
@@ -65,7 +67,7 @@ def _walk(file: PageFile, root: int, taken: set[int]) -> int | None:
             if children is None:
                 return number
             for _, child in children:
-                file.prefetch(child)  # with a cold cache, the disk then reads them side by side
+                file.prefetch(child)  # the page cache may be smaller than the file
                 waiting.append(child)
         elif kind != LEAF:
             return number

@@ -103,8 +103,8 @@ class PageFile:
         head = self._read(number * self.page_bytes, HEADER_BYTES)
         return kind_of(head) if len(head) == HEADER_BYTES and struct.unpack_from("<Q", head)[0] == number else 0
 
-    def prefetch(self, number: int) -> None:
-        system.prefetch(self._descriptor, number * self.page_bytes, self.page_bytes)
+    def prefetch(self, number: int, count: int = 1) -> None:
+        system.prefetch(self._descriptor, number * self.page_bytes, count * self.page_bytes)
 
     def read_raw(self, number: int, count: int = 1) -> bytes:
         return self._read(number * self.page_bytes, count * self.page_bytes)
