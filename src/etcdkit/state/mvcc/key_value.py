@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.base.varint import LAST_GROUPS, MORE_GROUPS, decode_varint, encode_varint
+from etcdkit.base.varint import LAST_GROUPS, decode_varint, encode_varint
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.state.mvcc import tags
 from etcdkit.state.mvcc.answer import pack
@@ -19,6 +19,8 @@ _KVS_PREFIX: Final = [tags.RANGE_KVS + encode_varint(size) for size in range(1 <
 _KEY_PREFIX: Final = [tags.KV_KEY + encode_varint(size) for size in range(1 << 8)]
 _VALUE_PREFIX: Final = [tags.KV_VALUE + encode_varint(size) for size in range(1 << 12)]
 _KEY_TAG: Final = tags.KV_KEY[0]
+# Seven bits of a varint that goes on. A list has revisions in random order, so a larger table would miss the cache.
+_MORE_GROUP: Final = [bytes((bits | 128,)) for bits in range(128)]
 
 
 def encode_revision_varint(revision: int) -> bytes:
@@ -26,7 +28,7 @@ def encode_revision_varint(revision: int) -> bytes:
     if revision < 16384:
         return LAST_GROUPS[revision]
     if revision < 268435456:
-        return MORE_GROUPS[revision & 16383] + LAST_GROUPS[revision >> 14]
+        return _MORE_GROUP[revision & 127] + _MORE_GROUP[revision >> 7 & 127] + LAST_GROUPS[revision >> 14]
     return encode_varint(revision)
 
 

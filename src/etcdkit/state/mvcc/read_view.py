@@ -24,6 +24,7 @@ from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc import key_history
 from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps
 from etcdkit.state.mvcc.index import shard_of
+from etcdkit.state.mvcc.key_history import History
 from etcdkit.state.mvcc.key_value import add_kvs, encode_key_value, kvs_prefix, without_value
 from etcdkit.state.mvcc.keyspace import Keyspace
 from etcdkit.state.mvcc.range_query import RangeQuery, encode_tail, has_filters
@@ -230,19 +231,20 @@ class ReadView:
         self.keyspace.check_not_compacted(revision)
         kvs: list[bytes] = []
         gaps: list[int] = []  # where `kvs` has only a record so far
-        size = 0
-        for key in keys:
-            if size > SLICE_BYTES:  # keys can be as large as values
-                size = 0
+        for number, batch in enumerate(_split_keys(keys)):
+            if number:
                 yield
                 self.keyspace.check_not_compacted(revision)
-            size += len(key)
-            kv = self._encode_from_index(key, revision, drops_lease)
-            if kv is not None:
-                kvs.append(kv)
-            elif (record := self.keyspace.index.get(key, revision)) is not None:
-                gaps.append(len(kvs))
-                kvs.append(record)
+            # In a loop of their own, the cache misses of the look-ups overlap.
+            shards = self.keyspace.index.histories
+            histories = [shard_of(shards, key).get(key) for key in batch]
+            for at, key in enumerate(batch):
+                kv = self._encode_newest(key, histories[at], revision, drops_lease)
+                if kv is not None:
+                    kvs.append(kv)
+                elif (record := self.keyspace.index.get(key, revision)) is not None:
+                    gaps.append(len(kvs))
+                    kvs.append(record)
         filled = 0
         for some in self._read_slices([kvs[at] for at in gaps], revision):
             for stored in some:
@@ -252,9 +254,8 @@ class ReadView:
                 yield
         return kvs
 
-    def _encode_from_index(self, key: bytes, revision: int, drops_lease: bool) -> bytes | None:
+    def _encode_newest(self, key: bytes, history: History | None, revision: int, drops_lease: bool) -> bytes | None:
         """Return None if the key does not exist, or has changed after `revision`: memory has only its newest state."""
-        history = shard_of(self.keyspace.index.histories, key).get(key)
         if history is None or key_history.is_deleted(history):
             return None
         created, modified, version = key_history.describe_newest(history)
@@ -280,6 +281,19 @@ class ReadView:
 def end_of(range_end: bytes) -> bytes | None:
     """Return the end of a range: "\\0" stands for no end."""
     return None if range_end == b"\0" else range_end
+
+
+def _split_keys(keys: list[bytes]) -> list[list[bytes]]:
+    """Return batches that each fit in a slice: keys can be as large as values."""
+    batches: list[list[bytes]] = [[]]
+    size = 0
+    for key in keys:
+        if size > SLICE_BYTES:
+            batches.append([])
+            size = 0
+        batches[-1].append(key)
+        size += len(key)
+    return batches
 
 
 def _missing(record: bytes) -> StorageError:
