@@ -69,7 +69,8 @@ class LeaseForwarding:
                 attempt.reschedule(0)
 
     @asynccontextmanager
-    async def _until_new_leader(self) -> AsyncIterator[None]:
+    async def until_new_leader(self) -> AsyncIterator[None]:
+        """Leave the block early, without an error, if there is a new leader."""
         with suppress(TimeoutError):
             async with asyncio.timeout(None) as attempt:
                 self._attempts.append(attempt)
@@ -117,7 +118,7 @@ class LeaseForwarding:
             urls = self._view.leader_peer_urls()
             if urls:
                 error = Timeout()
-            async with self._until_new_leader():
+            async with self.until_new_leader():
                 for url in urls:
                     result = await self._try(url + path, body, read, max(0.0, left))
                     if result is not None:

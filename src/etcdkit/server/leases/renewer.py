@@ -127,7 +127,11 @@ class ForwardingRenewer:
     async def _wherever(self, here: Callable[[], Awaitable[T]], there: Callable[[], Awaitable[T]]) -> T:
         for _ in range(TURNS_MAX):
             try:
-                return await (here() if self._view.is_leader else there())
+                if not self._view.is_leader:
+                    return await there()
+                # `here` waits for this member's disk, which may be frozen. A new leader can answer without it.
+                async with self._forwarding.until_new_leader():
+                    return await here()
             except LeaderIsHere:
                 continue
             except NotPrimary:

@@ -420,3 +420,22 @@ def test_a_lead_that_keeps_moving_is_an_error_of_its_own(tmp_path: Path) -> None
         assert isinstance(await fixture.renew(7), LeaderChanged)
 
     run_check(tmp_path, check)
+
+
+def test_a_renewal_that_waits_at_the_old_leader_goes_to_the_new_one(tmp_path: Path) -> None:
+    """The disk of the old leader is frozen, so its leadership check does not end."""
+
+    async def scenario() -> None:
+        async with open_fixture(tmp_path) as fixture, leader(DistantLeases()) as url:
+            fixture.lead()
+            check = fixture.renewer._primary._leadership_check
+            check._confirm = asyncio.Event().wait
+            renewal = asyncio.create_task(fixture.renew(7))
+            await until(lambda: check.is_asking)
+
+            fixture.view.is_leader, fixture.view.urls = False, [url]
+            fixture.renewer._forwarding.on_new_leader()
+
+            assert await asyncio.wait_for(renewal, LONG_SECONDS) == 60
+
+    run(scenario())
