@@ -5,7 +5,9 @@ import contextlib
 import json
 import subprocess
 import urllib.request
+from pathlib import Path
 
+from etcdkit import Client
 from etcdkit.api.dashboard.fields import Fields
 from etcdkit.api.dashboard.members import overview
 from etcdkit.cli.common.flags import FlagSet
@@ -84,3 +86,11 @@ def test_members_without_own_urls_are_found_only_among_the_endpoints(tmp_path):
         cluster.members[2].stop()
         assert ctl(endpoints, *ROLLING, "--command-timeout=2s").returncode == 1
         assert count_defragmentations(cluster) == [1, 1, 1]
+
+
+def test_move_leader_finds_the_leader_among_the_endpoints(tmp_path: Path) -> None:
+    with start(tmp_path, has_own_urls=False) as cluster, Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as client:
+        for member in cluster.members:
+            member_id = client.maintenance.status(member.endpoint).member_id
+            client.maintenance.move_leader(member_id)
+            assert client.maintenance.status(member.endpoint).leader_id == member_id

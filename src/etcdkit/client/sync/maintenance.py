@@ -6,10 +6,11 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, NotLeader
 from etcdkit.base.files import open_private
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
@@ -24,6 +25,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 # bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
 SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
+# A load balancer that picks members at random then misses the leader less than once in 20,000 calls.
+MOVE_LEADER_ATTEMPTS_PER_MEMBER: Final = 10
 
 
 def download_snapshot(
@@ -157,7 +160,14 @@ class Maintenance:
         status = self.status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)
-        self._client.call(method.MAINTENANCE_MOVE_LEADER, request, urls[0] if urls else "")
+        endpoint = urls[0] if urls else ""
+        for _ in range(MOVE_LEADER_ATTEMPTS_PER_MEMBER * len(members)):
+            with suppress(NotLeader):
+                self._client.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
+                return
+            # The URL is shared, or the leader has changed. A refusal has no effect, so try the endpoints in turn.
+            endpoint = ""
+        raise NotLeader
 
     def save_snapshot(self, path: str | Path) -> None:
         """Write the database of a member to a new file, from which `etcdutl snapshot restore` makes a cluster.
