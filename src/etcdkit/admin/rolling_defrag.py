@@ -149,7 +149,8 @@ def _check_members(access: ClusterAccess, cluster: RpcClient, patience_seconds: 
         if not problems:
             return members
         if time.monotonic() >= deadline:
-            raise AdminError(f"not all members are healthy, so none is defragmented now: {'; '.join(problems)}")
+            separator = "\n  " if len(problems) > 1 else " "
+            raise AdminError(separator.join(["not all members are healthy, so none is defragmented now:", *problems]))
         time.sleep(LOOK_SECONDS)
 
 
