@@ -55,7 +55,8 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
     puts = _Puts(log, state)
     if not puts.revisions:
         return
-    if is_from_nothing and puts.after_index == 0 and not log.faults:
+    # More revisions than entries that may write show a restore, even if the log has no sign of it.
+    if is_from_nothing and puts.after_index == 0 and puts.after_revision <= 1 and not log.faults:
         state.compared_after = 1
     unknown: list[Suspect] = []
 

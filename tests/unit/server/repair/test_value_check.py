@@ -1,0 +1,25 @@
+"""Which revisions count as compared with the log."""
+
+import shutil
+from pathlib import Path
+
+from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.repair.database_state import find_states
+from etcdkit.server.repair.log_remains import read_remains
+from etcdkit.server.repair.value_check import check_values
+from tests.unit.server.datadir.members import serve, utl
+
+
+def test_restored_revisions_do_not_count_although_the_log_looks_complete(tmp_path: Path) -> None:
+    """0.3.0 left no sign in the log if only the `db` of a restore was put in place."""
+    data_dir = DataDir(tmp_path / "data")
+    serve(tmp_path / "source", "a", "b", "c")
+    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new")
+    data_dir.snap.mkdir(parents=True)
+    shutil.copy(tmp_path / "new/member/snap/db", data_dir.db)
+    serve(tmp_path, "d")
+    state = next(find_states(data_dir, data_dir.db))
+
+    check_values(state, read_remains(str(data_dir.wal)), is_from_nothing=True)
+
+    assert (state.compared_after, state.suspects) == (4, [])
