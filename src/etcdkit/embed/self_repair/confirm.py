@@ -26,8 +26,11 @@ async def confirm_repair(server: Server, context: RepairContext) -> None:
     record, old_files = context.record, context.data_dir.member / CORRUPT_NAME
     pause = PAUSE_SECONDS_FIRST
     while (found := await _compare_with_peers(server)) == Comparison():
+        is_alone = len(server.membership.get_members()) == 1
+        if is_alone and not old_files.exists():
+            return
         log_warn(server.log, "self-repair: no peer confirms the new store; keeping the old one", path=str(old_files))
-        if len(server.membership.get_members()) == 1:
+        if is_alone:
             return
         await asyncio.sleep(pause)
         pause *= 2
