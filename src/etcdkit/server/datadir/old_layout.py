@@ -110,7 +110,15 @@ def retire_store(data_dir: DataDir) -> Path | None:
     prefix = time.strftime("replaced-%Y%m%dT%H%M%SZ-", time.gmtime())
     aside = DataDir(Path(tempfile.mkdtemp(prefix=prefix, dir=data_dir.member)))
     make_directory(str(aside.member))
-    folder.rename(aside.member / _STORE)
+    try:
+        folder.rename(aside.member / _STORE)
+    except OSError as error:
+        for empty in (aside.member, aside.path):
+            _remove(empty, ())
+        if error.errno != errno.EBUSY:
+            raise
+        advice = "Unmount it, or move its files elsewhere, and start again"
+        raise OSError(error.errno, f"{folder} is a mount point, and holds the replaced store. {advice}") from error
     for changed in (aside.member, data_dir.member):
         sync_directory(changed)
     return aside.path

@@ -274,3 +274,27 @@ def test_an_earlier_store_is_not_rebuilt_from_a_log_that_may_lack_its_first_keys
     prepare_store(plan_start(old), silent_logger())
     facts = inspect(old)
     assert facts.log.snapshot.index and find_rebuild_index(facts) is None
+
+
+def test_a_replaced_store_on_a_mount_point_is_refused_with_advice(
+    old: DataDir, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    serve(tmp_path / "source", "restored")
+    utl("snapshot", "restore", tmp_path / "source/data", f"--data-dir={tmp_path}/new")
+    for name in ("snap", "wal"):
+        shutil.rmtree(old.member / name)
+        (tmp_path / "new/member" / name).rename(old.member / name)
+    store, rename = old.member / "store", Path.rename
+
+    def rename_unless_mounted(source: Path, target: Path) -> Path:
+        if source == store:
+            raise OSError(errno.EBUSY, "Device or resource busy")
+        return rename(source, target)
+
+    monkeypatch.setattr(Path, "rename", rename_unless_mounted)
+    with pytest.raises(StorageError, match="Unmount it, or move its files elsewhere"):
+        serve(tmp_path)
+    assert not list(old.member.glob("replaced-*"))
+    for path in list(store.iterdir()):
+        shutil.move(path, tmp_path)
+    assert serve(tmp_path) == ["restored"]
