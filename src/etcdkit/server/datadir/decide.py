@@ -164,14 +164,19 @@ def _choose_source(facts: Facts) -> tuple[Action, DatabaseFacts] | None:
     return None
 
 
+def refuse_lost_link(facts: Facts) -> StartRefusal:
+    link, target = facts.data_dir.db, facts.unlinked_store
+    command = shlex.join(["ln", "-s", str(target), str(link)])
+    text = f"{link} is missing, but there is a store at {target}. To use it, run: {command}"
+    return StartRefusal(Reason.STORE_MISSING, text)
+
+
 def _missing_database(facts: Facts) -> StartRefusal:
     database, log = facts.database, facts.log
     if facts.received and facts.received.error:
         return _refuse(facts, _UNUSABLE.get(facts.received.state, Reason.STORE_CORRUPT), facts.received.error)
     if facts.unlinked_store:
-        command = shlex.join(["ln", "-s", str(facts.unlinked_store), str(database.path)])
-        text = f"{database.path} is missing, but there is a store at {facts.unlinked_store}. To use it, run: {command}"
-        return StartRefusal(Reason.STORE_MISSING, text)
+        return refuse_lost_link(facts)
     if log.start.index > log.restore_index:
         lack = f"the log begins after the snapshot at index {log.start.index}: the entries between are gone"
     elif log.id_file.import_digest and not (log.restore_index or log.id_file.has_unlogged_data):

@@ -34,6 +34,7 @@ from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.pb.rpc_pb2 import CORRUPT, AlarmMember
 from etcdkit.server.bootstrap.own_version import find_versions
+from etcdkit.server.datadir.decide import refuse_lost_link
 from etcdkit.server.datadir.facts import Facts, State
 from etcdkit.server.datadir.inspect import inspect, is_import_of_log, open_reader, read_store
 from etcdkit.server.datadir.layout import DataDir
@@ -90,6 +91,8 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         log = read_remains(os.fspath(data_dir.wal))
         states = _find_own_states(facts, log)
         if not states and not log.entries:
+            if facts.unlinked_store:
+                raise refuse_lost_link(facts)
             raise StorageError(f"{data_dir.path} is not the data directory of a member: it has neither keys nor a log")
         # A new name: what is there may be left from a killed rescue, or belong to the operator.
         scratch = Path(tempfile.mkdtemp(prefix=f"{scratch.name}.", dir=scratch.parent))
@@ -156,6 +159,8 @@ class _Work:
         data_dir = facts.data_dir
         self._database = facts.database
         self.notes = [f"corrupt log: {fault}" for fault in log.faults]
+        if facts.unlinked_store:  # not read, because it may be from before a restore or a repair
+            self.notes.append(str(refuse_lost_link(facts)))
         if not data_dir.wal.exists():
             self.notes.append(f"no log in {data_dir.wal}. If the member has a --wal-dir, repeat this with that log")
         self.missing: list[str] = []

@@ -63,3 +63,14 @@ def test_refusals(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="in use by a running member"):
         look(tmp_path / "data")
     backend.close()
+
+
+def test_a_store_whose_link_is_lost_is_named(tmp_path: Path) -> None:
+    data_dir = DataDir(tmp_path / "data")
+    write_member(data_dir.path)
+    (data_dir.member / "store").mkdir()
+    data_dir.db.rename(data_dir.member / "store/db")
+    assert f"ln -s ../store/db {data_dir.db}" in look(data_dir.path)[2][0]
+    shutil.rmtree(data_dir.wal)
+    with pytest.raises(StorageError, match=r"ln -s \.\./store/db"):
+        look(data_dir.path)
