@@ -46,7 +46,7 @@ class AsyncSharedLogin(AsyncLogin):
             except RuntimeError:  # no thread can start while the interpreter ends
                 del self._attempts[home]
                 return await super().renew(client, deadline)
-            except BaseException:  # from a signal handler: nobody must wait for a login that has not started
+            except BaseException:  # from a signal handler: no call may wait for a login that has not started
                 self._attempts.pop(home, None)
                 own.is_over.set()
                 raise

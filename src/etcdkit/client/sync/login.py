@@ -47,7 +47,7 @@ class SharedLogin(Login):
             except RuntimeError:  # no thread can start while the interpreter ends
                 del self._attempts[home]
                 return super().renew(client, deadline)
-            except BaseException:  # from a signal handler: nobody must wait for a login that has not started
+            except BaseException:  # from a signal handler: no call may wait for a login that has not started
                 self._attempts.pop(home, None)
                 own.is_over.set()
                 raise

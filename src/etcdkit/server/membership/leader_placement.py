@@ -17,7 +17,7 @@ one. So the lead cannot go round in circles while the ranks stay. Against ranks 
 A disk is frozen if the others commit entries, and the leader has written none for an election timeout. That leader
 still sends heartbeats, but cannot renew leases. Any rank is better, so it asks for none.
 
-Whatever the reason, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
+In each case, the successor must pass `quorum_probe`. Failed probes and transfers are retried with backoff.
 """
 
 from __future__ import annotations
