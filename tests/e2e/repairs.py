@@ -26,6 +26,16 @@ def store_of(member):
     return member.data_dir / "member/snap/db"
 
 
+def link_store(member):
+    """Leave the files as an upgrade does if `member/store` is a volume. Return that directory."""
+    member.stop()
+    volume = member.data_dir / "member/store"
+    volume.mkdir()
+    store_of(member).rename(volume / "db")
+    store_of(member).symlink_to("../store/db")
+    return volume
+
+
 def old_store_of(member):
     return member.data_dir / "member/corrupt/db"
 

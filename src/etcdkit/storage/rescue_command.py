@@ -23,6 +23,11 @@ def rescue_advice(data_dir: Path, wal_dir: Path | None) -> str:
     return f"{_REPLACE} run: {rescue_command(data_dir, wal_dir)}"
 
 
+def without_advice(text: str) -> str:
+    """Return only the cause of a refusal: while a member repairs itself, the operator must not replace it."""
+    return text.partition(_REPLACE)[0].rstrip(". ")
+
+
 def rescue_hint(file: Path) -> str:
     """Return the advice for a corrupt file: one below a data directory whose log is not known here, or a copy."""
     file = file.absolute()

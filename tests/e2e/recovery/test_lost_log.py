@@ -11,6 +11,7 @@ from tests.e2e.repairs import (
     break_store,
     check_same_keys,
     count_repairs,
+    link_store,
     put_keys,
     run_to_exit,
     start_cluster,
@@ -140,7 +141,7 @@ def test_with_auto_join_it_takes_a_new_id(tmp_path):
         start_until(member, "is a voter")
         ids.add(cluster.member_ids()[member.name])
 
-        member.stop()
+        volume = link_store(member)
         other.stop()
         [segment] = member.data_dir.glob("member/wal/*.wal")
         with segment.open("r+b") as file:
@@ -153,4 +154,6 @@ def test_with_auto_join_it_takes_a_new_id(tmp_path):
 
         assert len(ids | {cluster.member_ids()[member.name]}) == 3
         assert len(list(member.data_dir.glob("member/lost-*/wal/*.wal"))) == count_repairs(member) == 2
+        assert (member.data_dir / "member/snap/db").samefile(volume / "db")
+        assert [path.stat().st_size > 0 for path in member.data_dir.glob("member/lost-*/snap/db")] == [True, True]
         check_same_keys(cluster, 10)

@@ -25,6 +25,7 @@ from tests.e2e.repairs import (
     check_same_keys,
     count_repairs,
     forget_history,
+    link_store,
     old_store_of,
     put_keys,
     read_files,
@@ -79,6 +80,23 @@ def test_a_running_member_exits_and_comes_back_with_its_id(tmp_path):
         wait_until(lambda: not old_store_of(member).exists())
         member.restart()
         assert [count_repairs(each) for each in cluster.members] == [1, 0, 0]
+
+
+def test_a_store_behind_a_link_stays_on_its_volume(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        member = cluster.members[0]
+        put_keys(cluster, member, "key")
+        volume = link_store(member)
+
+        for damage in (truncate_store, break_store):
+            damage(member)
+            start_until(member, "the peers confirm the new store")
+
+            check_same_keys(cluster, 25)
+            assert store_of(member).samefile(volume / "db")
+            assert sorted(path.name for path in volume.iterdir()) == ["db", "db-lock"]
+        assert member.count(REBUILT) == member.count(INSTALLED) == 1
+        assert not member.count("replace this member")
 
 
 def test_two_members_recover_from_a_lagging_donor_without_a_leader(tmp_path):

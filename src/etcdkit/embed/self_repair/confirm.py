@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 from contextlib import suppress
 from typing import Final
 
@@ -12,7 +11,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.self_repair.context import RepairContext
-from etcdkit.embed.self_repair.files import CORRUPT_NAME
+from etcdkit.embed.self_repair.files import CORRUPT_NAME, delete_old_store
 from etcdkit.embed.self_repair.hashes import Comparison, compare, hashes_of
 from etcdkit.server.membership.peer_requests import HashAnswer, PeerHash, PeerVersions
 from etcdkit.server.server import Server
@@ -38,7 +37,7 @@ async def confirm_repair(server: Server, context: RepairContext) -> None:
     if found.different >= found.equal:
         server.end(DataInconsistent(f"the repaired store differs from that of a peer; the old one is in {old_files}"))
         return
-    await run_on_thread(lambda: shutil.rmtree(old_files, ignore_errors=True))
+    await run_on_thread(lambda: delete_old_store(old_files))
     with suppress(StorageError):  # then the next start compares again
         await run_on_thread(lambda: record.update(is_unchecked=False))
     log_info(server.log, "self-repair: the peers confirm the new store", equal_peers=found.equal)

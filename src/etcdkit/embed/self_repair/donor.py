@@ -98,7 +98,7 @@ class Donor:
             return error_response("it has too many such requests", 409)
         url = await self._call_back(member, nonce)
         if not url:
-            return error_response("nobody confirms the request at the member's registered peer URL", 409)
+            return error_response("the member's registered peer URL does not confirm the request", 409)
         if self._sending_to:
             return error_response("it is sending a snapshot already", 409)
         self._sending_to = member_id

@@ -1,4 +1,4 @@
-"""The changes that a repair makes to a data directory. They delete nothing that the member has served from.
+"""The changes that a repair makes to a data directory. They keep the old store until the new one is confirmed.
 
 A repair builds no store. It leaves files from which the decision table (server.datadir) does. After a crash
 at any step, that table either finds them, or refuses again, and the repair is repeated. All raise OSError.
@@ -6,13 +6,14 @@ at any step, that table either finds them, or refuses again, and the repair is r
 
 from __future__ import annotations
 
+import os
 import shutil
 import time
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.files import sync_directory
+from etcdkit.base.files import sync_directory, write_atomically
 from etcdkit.base.invariant import LogRefused
 from etcdkit.embed.self_repair.rules import record_snapshot
 from etcdkit.pb.raft_values import Snapshot
@@ -32,6 +33,8 @@ from etcdkit.storage.wal.names import list_segments, select_segments
 from etcdkit.storage.wal.reader import read_contents
 
 CORRUPT_NAME: Final = "corrupt"
+# Ends the name of a file that was set aside on its own volume.
+_KEPT_SUFFIX: Final = ".old"
 
 
 def find_rebuild_index(facts: Facts) -> int | None:
@@ -75,10 +78,18 @@ def set_store_aside(facts: Facts, index: int) -> None:
     for path in list(data_dir.snap.glob("*.snap")):
         if (name := parse_snap_name(path.name)) and name[1] > index:
             _move(path, aside / path.name)
-    for path in (facts.database.path, data_dir.db):  # two in the layout before 0.5
+    for path in dict.fromkeys([facts.database.path, data_dir.db]):  # two in the layout before 0.5
         if path.exists():
             # The first one stays until a repair is confirmed.
-            _move(path, aside / ("db.later" if (aside / "db").exists() else "db"))
+            _move_store(path, aside / ("db.later" if (aside / "db").exists() else "db"))
+
+
+def delete_old_store(aside: Path) -> None:
+    """Delete what `set_store_aside` has kept, as far as possible. The peers must have confirmed the new store."""
+    with suppress(OSError):
+        for path in aside.iterdir():
+            _delete_kept_file(path)
+    shutil.rmtree(aside, ignore_errors=True)
 
 
 def find_unneeded_segments(facts: Facts) -> list[Path]:
@@ -104,9 +115,33 @@ def set_member_aside(data_dir: DataDir) -> Path:
     old_layout.retire_store(data_dir)
     for name, directory in (("snap", data_dir.snap), ("wal", data_dir.wal)):
         for path in sorted(directory.glob("*")):
-            if not path.is_dir():
+            if path == data_dir.db:
+                _move_store(path, aside / name / path.name)
+            elif not path.is_dir():
                 _move(path, aside / name / path.name)
     return aside
+
+
+def _move_store(path: Path, target: Path) -> None:
+    """A store behind a link stays on its volume. The link then leads to an empty file, for the next store."""
+    if not path.is_symlink():
+        _move(path, target)
+        return
+    file = path.resolve()
+    kept = Path(f"{file}.{time.time_ns()}{_KEPT_SUFFIX}")
+    make_directory(str(target.parent))
+    _delete_kept_file(target)
+    target.unlink(missing_ok=True)
+    target.symlink_to(os.path.relpath(kept, target.parent.resolve()))
+    sync_directory(target.parent)
+    kept.hardlink_to(file)
+    sync_directory(file.parent)
+    write_atomically(file, b"")
+
+
+def _delete_kept_file(link: Path) -> None:
+    if link.is_symlink() and link.resolve().suffix == _KEPT_SUFFIX:
+        link.resolve().unlink(missing_ok=True)
 
 
 def _move(path: Path, target: Path) -> None:

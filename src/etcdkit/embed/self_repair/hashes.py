@@ -1,7 +1,7 @@
 """Compares one member's key history with the others', so that a repair does not spread divergence.
 
 Checksums prove that a store is as it was written, not that it is right. So the donor is compared before its snapshot is
-taken, and the repaired member before its old store is deleted. Nothing here decides who is right, or raises an alarm.
+taken, and the repaired member before its old store is deleted. This module only compares, and raises no alarm.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from etcdkit.embed.self_repair.receiver import Inbox, RepairPort
 from etcdkit.pb.raft_values import Message
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import Facts, State
-from etcdkit.storage.rescue_command import rescue_command
+from etcdkit.storage.rescue_command import rescue_command, without_advice
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.peer import PeerIdentity, PeerNetwork
@@ -28,7 +28,7 @@ async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_
     """Return whether the next attempt to start finds other files. Raise MemberRemoved, StorageError or OSError."""
     if not facts.log.is_intact or not context.may_repair(_find_obstacle(facts)):
         return False
-    log_warn(context.log, "self-repair: the store is corrupt or missing", error=cause)
+    log_warn(context.log, "self-repair: the store is corrupt or missing", error=without_advice(cause))
     record = context.record.load()
     applied_index = max(facts.database.index, record.applied_index if context.is_store_suspect() else 0)
     with extending_start(), facts.data_dir.lock():

@@ -109,7 +109,8 @@ def _missing_log(facts: Facts) -> StartRefusal | None:
     if database.index:
         has_data = database.term > RESTORE_TERM  # else a new log may continue it, which the start checks
     else:
-        has_data = bool(database.state == State.CORRUPT or facts.snap_files or facts.imported or facts.has_unused_log)
+        other_files = facts.snap_files or facts.imported or facts.unlinked_store
+        has_data = bool(database.state == State.CORRUPT or other_files or facts.has_unused_log)
     return refuse_missing_log(facts) if has_data else None
 
 

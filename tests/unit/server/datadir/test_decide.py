@@ -212,6 +212,13 @@ def test_a_lost_link_to_the_store_is_repaired_as_advised(data_dir, tmp_path):
     assert data_dir.db.is_symlink() and serve(tmp_path) == KEYS
 
 
+def test_no_empty_member_starts_beside_a_store_whose_link_is_lost(data_dir):
+    os.renames(data_dir.db, data_dir.member / "store/db")
+    shutil.rmtree(data_dir.snap)
+    shutil.rmtree(data_dir.wal)
+    assert decide(inspect(data_dir)).reason == Reason.LOG_MISSING
+
+
 def test_a_mismatch_advises_a_new_cluster_only_without_a_quorum(data_dir):
     data_dir.id_file.write_text("0" * 32)
     assert "If the cluster has a quorum, replace this member. Otherwise" in str(decide(inspect(data_dir)))
