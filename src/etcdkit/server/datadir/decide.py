@@ -44,7 +44,7 @@ class Action(StrEnum):
     CREATE = "create"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Plan:
     facts: Facts
     action: Action

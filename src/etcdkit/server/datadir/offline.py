@@ -16,7 +16,6 @@ from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.pages.page_file import PageFile
-from etcdkit.storage.backend.salvage.verified_salvage import read_verified
 from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.reader import BoltReader
 
@@ -65,6 +64,8 @@ def find_database_folders(data_dir: DataDir) -> list[Path]:
 
 def open_file(path: Path) -> StoreReader | BoltReader:
     """Open a snapshot, or a copy of a member's `db`. Raise StorageError."""
+    from etcdkit.storage.backend.salvage.verified_salvage import read_verified  # a member's start does not need it
+
     if not is_lmdb(path):
         return BoltReader(path)
     has_checksums = old_layout.has_checksums(path)

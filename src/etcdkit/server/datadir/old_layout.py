@@ -38,6 +38,8 @@ _SCHEMA_WITHOUT_CHECKSUMS: Final = 1
 
 def find_store(data_dir: DataDir) -> DatabaseFacts | None:
     """Return the store of an earlier release, without opening it. If it is CORRUPT, its path is a guess."""
+    if not is_expected(data_dir):
+        return None
     folder = _find_folder(data_dir)
     files = [file for file in sorted(folder.glob(f"[0-9]*/{_DATA}")) if not file.with_name("building").exists()]
     store = DatabaseFacts(path=files[-1] if files else folder / _DATA, store_id=_read_id(folder), has_checksums=True)

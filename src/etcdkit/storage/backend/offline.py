@@ -15,7 +15,6 @@ from types import TracebackType
 import lmdb
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.compact_copy import verify_copy, write_copy
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.reader import BackendReader, Item
 from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
@@ -104,6 +103,8 @@ def defragment_store(
 
 
 def _replace_by_copy(store: StoreFolder, old: StoreVersion) -> StoreSize:
+    from etcdkit.storage.backend.compact_copy import verify_copy, write_copy  # a member's start does not need them
+
     path = store.begin_version()
     try:
         with closing(BackendReader(old)) as reader:
