@@ -63,6 +63,7 @@ def prepare_store(plan: Plan, log: logging.Logger) -> None:
                     add_checksums(store, version, log)
                 _tie_to_log(plan, version, log)
         old_layout.clean_up(data_dir)
+        data_dir.crash_mark.unlink(missing_ok=True)
 
 
 def _tidy_snap(plan: Plan, log: logging.Logger) -> None:

@@ -46,6 +46,8 @@ def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True
                 _read_log(data_dir, facts.log)
             facts.database, facts.second = _find_databases(data_dir, facts.log)
             if open_stores:
+                if data_dir.crash_mark.exists():
+                    _check_after_crash(facts.database)
                 # After the move, the earlier release cannot open the store, so all checks come first.
                 read_store(facts.database, verify=verify or facts.is_old_layout)
                 _find_received(facts)
@@ -97,6 +99,14 @@ def _noting_fault(part: DatabaseFacts | LogFacts) -> Iterator[None]:
     except (StorageError, OSError) as error:
         is_corrupt = isinstance(error, LogRefused | BoltError) and not isinstance(error.__cause__, OSError)
         part.state, part.error = State.CORRUPT if is_corrupt else State.UNREADABLE, str(error)
+
+
+def _check_after_crash(database: DatabaseFacts) -> None:
+    from etcdkit.storage.backend.trial_read import read_in_child  # a usual start does not need it
+
+    if database.is_intact and not database.is_bolt:
+        with _noting_fault(database):
+            read_in_child(database.path, has_checksums=database.has_checksums)
 
 
 def _read_log(data_dir: DataDir, log: LogFacts) -> None:

@@ -34,6 +34,7 @@ class DataDir:
         self.db = self.member / STORE_FILE
         self.imported_db = self.snap / "db.imported"
         self.tickets = self.member / "auto-join.json"
+        self.crash_mark = self.member / "crashed"
         self.wal = wal_dir or self.member / "wal"
         self.separate_wal = None if self.wal == self.member / "wal" else self.wal
         self.id_file = self.wal / MARK_NAME

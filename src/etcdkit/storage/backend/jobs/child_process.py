@@ -42,14 +42,18 @@ EXIT_DAMAGED: Final = 3
 _ANSWER_PREFIX: Final = b"answer "
 
 
+def child_environment() -> dict[str, str]:
+    """The child must import the same sources, wherever the embedding program found them."""
+    sources = os.fspath(Path(__file__).resolve().parents[4])
+    path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
+    return {**os.environ, "PYTHONPATH": path}
+
+
 class Child:
     """The parent's end."""
 
     def __init__(self, module: str, descriptor: int) -> None:
         """Run `module`, with `descriptor` as its argument. Raise OSError."""
-        # The child must import the same sources, wherever the embedding program found them.
-        sources = os.fspath(Path(__file__).resolve().parents[4])
-        path = os.pathsep.join([sources, *filter(None, [os.environ.get("PYTHONPATH")])])
         self.process = subprocess.Popen(
             # -P: no module of the working directory may replace one of ours, or of Python's.
             [sys.executable, "-P", "-m", module, str(descriptor)],
@@ -58,7 +62,7 @@ class Child:
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             pass_fds=[descriptor],
-            env={**os.environ, "PYTHONPATH": path},
+            env=child_environment(),
         )
         assert self.process.stdin and self.process.stdout and self.process.stderr
         self._requests, self._answers, self._errors = self.process.stdin, self.process.stdout, self.process.stderr
