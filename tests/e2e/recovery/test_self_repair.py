@@ -1,8 +1,11 @@
 """A member with a corrupt store repairs itself at its next start, or changes nothing."""
 
 import http.client
+import os
 import shutil
+import signal
 import socket
+import struct
 import uuid
 from contextlib import closing, suppress
 
@@ -14,6 +17,7 @@ from etcdkit.embed.self_repair.record import RecordFile
 from etcdkit.pb import rpc_pb2
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.schema import buckets
+from etcdkit.storage.schema.revisions import encode_revision
 from tests.clients.machine import go_etcd
 from tests.e2e.repairs import (
     FLAGS,
@@ -80,6 +84,40 @@ def test_a_running_member_exits_and_comes_back_with_its_id(tmp_path):
         wait_until(lambda: not old_store_of(member).exists())
         member.restart()
         assert [count_repairs(each) for each in cluster.members] == [1, 0, 0]
+
+
+def test_a_store_that_crashes_lmdb_is_repaired(tmp_path):
+    with start_cluster(tmp_path, 1) as cluster:
+        [member] = cluster.members
+        put_keys(cluster, member, "key")
+        with cluster.client(member) as client:
+            client.maintenance.defragment(timeout=PATIENCE_SECONDS)  # the file is then smaller than 64 KiB
+        member.stop()
+        # A node's flags and key size. LMDB then reads the page number of a large value from beyond the file.
+        key = encode_revision(5, 0)
+        change_in_place(store_of(member), struct.pack("<HH", 0, 17) + key, struct.pack("<HH", 1, 65534) + key)
+        code, log = run_to_exit(member)
+        assert code == 2 and "crashed with SIG" in log, log
+
+        member.start()
+
+        assert member.count(REBUILT) == 1
+        check_same_keys(cluster, 25)
+
+
+def test_a_crash_with_a_healthy_store_causes_no_repair(tmp_path):
+    with start_cluster(tmp_path, 1) as cluster:
+        [member] = cluster.members
+        put_keys(cluster, member, "key")
+        os.kill(member.running.pid, signal.SIGSEGV)
+        assert member.running.process.wait(PATIENCE_SECONDS) == 2
+        mark = member.data_dir / "member/crashed"
+        assert mark.exists()
+
+        member.restart()
+
+        assert not member.count("self-repair: ") and not mark.exists()
+        check_same_keys(cluster, 25)
 
 
 def test_a_store_behind_a_link_stays_on_its_volume(tmp_path):
