@@ -31,6 +31,7 @@ SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or 1)
 # In each wave the store grows to the peak, and shrinks again.
 WAVES = 3 if MINUTES >= 10 else 2
 PEAK_BYTES = int(min(500, 25 * MINUTES) * usage.MB)
+GROWTH_STEP_BYTES = 100 * usage.MB
 # No member of a healthy cluster logs these. A repair would hide a false alarm.
 ALARMS = ("Traceback", "failed to scrub", "self-repair: ")
 
@@ -106,7 +107,9 @@ class Soak:
         load.bulk_bytes_wanted = PEAK_BYTES
         while self._elapsed() < (wave + 0.5) * wave_seconds:
             await self._do(next(self._steps))
-        await until(lambda: load.bulk_bytes >= PEAK_BYTES)
+        # A deadline for each step, not for the whole growth: that takes minutes on a busy machine.
+        while load.bulk_bytes < PEAK_BYTES:
+            await self._wait_grown(min(load.bulk_bytes + GROWTH_STEP_BYTES, PEAK_BYTES))
         if FORM == "upgrade" and wave == (WAVES - 1) // 2:
             await self._do(self.routine.upgrade)
         await until(self.routine.compare_hashes)
@@ -115,6 +118,9 @@ class Soak:
             await self._do(next(self._steps))
         await until(lambda: not load.bulk_bytes)
         await self._check_usage(is_last)
+
+    async def _wait_grown(self, size):
+        await until(lambda: self.load.bulk_bytes >= size)
 
     async def _check_usage(self, is_last):
         await self._wait_watched()
