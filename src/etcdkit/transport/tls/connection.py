@@ -117,6 +117,9 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         app, self._app = self._app, None
         if app is not None:
             app.connection_lost(exc or self._broken)
+        # A reference cycle may keep this object for hours, and the buffers are as large as the largest write.
+        self._tls = None
+        self._incoming = self._outgoing = ssl.MemoryBIO()
 
     # -- handshake
 

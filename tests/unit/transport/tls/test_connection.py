@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+import weakref
 from pathlib import Path
 
 import pytest
@@ -37,6 +38,23 @@ def test_bytes_go_both_ways_whole(tmp_path: Path) -> None:
             assert await client.wait_received(len(LARGE) + 9) == b"first" + LARGE + b"last"
             client.transport.close()
             await asyncio.wait_for(made.served[0].lost.wait(), PATIENCE_SECONDS)
+
+    uvloop.run(scenario())
+
+
+def test_a_closed_connection_frees_its_tls_state_at_once(tmp_path):
+    async def scenario():
+        async with secure(settings_of(tmp_path)) as made:
+            client = await made.client.connect("127.0.0.1", made.port, Silent)
+            client.transport.write(b"x")
+            await client.wait_received(1)
+            ends = client, made.served[0]
+            states = [weakref.ref(end.transport.get_extra_info("ssl_object")) for end in ends]
+
+            client.transport.close()
+
+            await until(lambda: all(end.lost.is_set() for end in ends))
+            assert [state() for state in states] == [None, None]
 
     uvloop.run(scenario())
 
