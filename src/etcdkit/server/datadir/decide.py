@@ -44,7 +44,7 @@ class Action(StrEnum):
     CREATE = "create"
 
 
-@dataclass(frozen=True, slots=True, eq=False, repr=False)
+@dataclass(frozen=True, slots=True)
 class Plan:
     facts: Facts
     action: Action

@@ -29,7 +29,7 @@ class State(StrEnum):
     UNREADABLE = "unreadable"  # its content is unknown: no permission, or a link to a missing volume
 
 
-@dataclass(slots=True, kw_only=True, eq=False, repr=False)
+@dataclass(slots=True, kw_only=True)
 class DatabaseFacts:
     """A store, or a bbolt file."""
 
@@ -55,7 +55,7 @@ class DatabaseFacts:
         return self.is_bolt and self.term == RESTORE_TERM
 
 
-@dataclass(slots=True, kw_only=True, eq=False, repr=False)
+@dataclass(slots=True, kw_only=True)
 class LogFacts:
     """The WAL, and the `.snap` file that it continues."""
 
@@ -117,7 +117,7 @@ class LogFacts:
         return not any(key in data and value in data for data in applied)
 
 
-@dataclass(slots=True, kw_only=True, eq=False, repr=False)
+@dataclass(slots=True, kw_only=True)
 class Facts:
     data_dir: DataDir
     database: DatabaseFacts  # `snap/db`, or the store of a release before 0.5
