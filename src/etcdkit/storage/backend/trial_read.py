@@ -5,15 +5,14 @@ A crash of the member alone proves nothing: it may have another cause, on all me
 
 from __future__ import annotations
 
-import signal
 import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
 
 from etcdkit.storage.backend.compact_copy import CompactCopy, verify_store
-from etcdkit.storage.backend.damage import CRASH_SIGNALS, StoreDamaged
-from etcdkit.storage.backend.jobs.child_process import EXIT_DAMAGED, child_environment
+from etcdkit.storage.backend.damage import StoreDamaged
+from etcdkit.storage.backend.jobs.child_process import EXIT_DAMAGED, child_environment, find_damage
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 
@@ -22,10 +21,9 @@ def read_in_child(file: Path, *, has_checksums: bool) -> None:
     """Raise StoreDamaged or OSError. Other failures of the child are left to the caller's own checks."""
     command = [sys.executable, "-P", "-m", __name__, str(file), str(int(has_checksums))]
     child = subprocess.run(command, env=child_environment(), capture_output=True, errors="replace", check=False)
-    if child.returncode == EXIT_DAMAGED:
-        raise StoreDamaged(file, child.stderr.strip().rpartition("\n")[2])
-    if -child.returncode in CRASH_SIGNALS:
-        raise StoreDamaged(file, f"reading it ended a child process with {signal.Signals(-child.returncode).name}")
+    last_line = child.stderr.strip().rpartition("\n")[2]
+    if (what := find_damage(child.returncode, last_line)) is not None:
+        raise StoreDamaged(file, what)
 
 
 def _read(file: Path, *, has_checksums: bool) -> None:

@@ -49,6 +49,15 @@ def child_environment() -> dict[str, str]:
     return {**os.environ, "PYTHONPATH": path}
 
 
+def find_damage(status: int, last_line: str) -> str | None:
+    """Return what is corrupt in the store that a child was reading; None if its exit shows no corruption."""
+    if status == EXIT_DAMAGED:
+        return last_line
+    if -status in CRASH_SIGNALS:
+        return f"reading it ended a child process with {signal.Signals(-status).name}"
+    return None
+
+
 class Child:
     """The parent's end."""
 
@@ -105,10 +114,8 @@ class Child:
     def _explain_exit(self) -> str:
         text = self._errors.read().decode(errors="replace").strip()
         last_line, status = text.rpartition("\n")[2], self.process.wait()
-        if self.reading is not None and status == EXIT_DAMAGED:
-            return str(self.reading.damaged(last_line))
-        if self.reading is not None and -status in CRASH_SIGNALS:
-            return str(self.reading.damaged(f"reading it ended a child process with {signal.Signals(-status).name}"))
+        if self.reading is not None and (what := find_damage(status, last_line)) is not None:
+            return str(self.reading.damaged(what))
         return last_line or f"the child ended with status {status}"
 
 
