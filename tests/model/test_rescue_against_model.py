@@ -161,7 +161,7 @@ def check(history, data_dir, damages):
         assert "neither keys nor a log" in str(error) and len(damages) > 1
         return None
     print(damages, outcome.report, sep="\n")
-    assert ("Nothing is missing" in outcome.report) != bool(re.search("MISSING|UNCERTAIN", outcome.report))
+    assert ("Nothing is missing" in outcome.report) != bool(re.search("MISSING|UNCERTAIN|not noticed", outcome.report))
     if any(kv.value == b"never committed" for _, kv, _ in outcome.records) or "taken as committed" in outcome.report:
         [first] = outcome.numbers(r"UNCERTAIN: entr(?:y|ies) (\d+).*taken as committed")
         if any(kv.value == b"never committed" for _, kv, _ in outcome.records):

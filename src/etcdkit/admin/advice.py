@@ -19,6 +19,8 @@ HOW_TO_SAVE: Final = "no snapshot has them. To save them: ETCDCTL_API=2 etcdctl 
 UNAPPLIED: Final = (
     "The log has later requests. --apply-uncertain applies them, too, but may carry out some that had been refused."
 )
+COMPLETE: Final = "Nothing is missing: the files show no sign of a lost or changed write."
+UNVERIFIED: Final = "No loss was found, but some checks were not possible: see above."
 
 
 def check_not_left_behind(path: str) -> None:
@@ -53,5 +55,5 @@ def report_of(rescued: Rescued) -> str:
     if rescued.has_unapplied:
         lines.append(UNAPPLIED)
     if not rescued.missing and not rescued.uncertain:
-        lines.append("Nothing is missing: the files show no sign of a lost or changed write.")
+        lines.append(COMPLETE if rescued.is_verified else UNVERIFIED)
     return "\n".join([*map(safe_text, lines), ""])

@@ -59,6 +59,7 @@ class RestoreReport:
     missing: list[str] = field(default_factory=list)  # writes that are lost
     uncertain: list[str] = field(default_factory=list)  # what may be lost or different
     has_unapplied: bool = False  # `apply_uncertain` would apply more of the log
+    is_verified: bool = True  # False if a note names a check that was not possible
 
     @property
     def is_complete(self) -> bool:
@@ -158,6 +159,7 @@ def _write(
         report.missing += rescued.missing
         report.uncertain += rescued.uncertain
         report.has_unapplied = rescued.has_unapplied
+        report.is_verified = rescued.is_verified
         log.rescued(report_of(rescued))
 
     def log_bump(latest: int, raised: int) -> None:

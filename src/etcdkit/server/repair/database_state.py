@@ -82,6 +82,7 @@ class DatabaseState:
     unfinished: list[Item] = field(default_factory=list)  # of a commit that a crash interrupted
     has_checksums: bool = False
     trusted_after: int = 0  # the revisions up to here got no checksum when they were written
+    predates_checksums: bool = False  # users, roles and leases may have been written without one, too
     is_unproven: bool = False  # nothing ties it to the log
     unverified: list[Bucket] = field(default_factory=list)  # some of their checksums are lost
     # These records can be read, but show signs of damage.
@@ -154,6 +155,7 @@ def find_states(data_dir: DataDir, store: Path | None) -> Iterator[DatabaseState
             revision=summary.revision,
             member_ids=summary.member_ids,
             trusted_after=summary.revision,
+            predates_checksums=True,
         )
 
 
@@ -203,7 +205,8 @@ def _read_store(path: Path) -> list[DatabaseState]:
     """Return the newer state of a store, and the older one if the newer is damaged."""
     states: list[DatabaseState] = []
     has_checksums = old_layout.has_checksums(path)
-    migrated = _find_migrated_revision(path)
+    notes = read_notes(path)
+    migrated = _find_migrated_revision(notes)
     walk: Walk = read_verified if has_checksums else read_pages
     file = PageFile(path)
     try:
@@ -222,6 +225,7 @@ def _read_store(path: Path) -> list[DatabaseState]:
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,
                 has_checksums=has_checksums,
                 trusted_after=min(migrated, summary.revision) if has_checksums else summary.revision,
+                predates_checksums=not has_checksums or MIGRATION_KEY in notes,
                 unverified=salvage.unverified,
             )
             is_verified = has_checksums and buckets.KEY not in salvage.unverified
@@ -244,9 +248,8 @@ def _read_store(path: Path) -> list[DatabaseState]:
     return states
 
 
-def _find_migrated_revision(path: Path) -> int:
+def _find_migrated_revision(notes: dict[bytes, bytes]) -> int:
     """Return the last revision that may have been corrupt already when a migration gave it a checksum."""
-    notes = read_notes(path)
     if MIGRATION_KEY not in notes or notes.get(MIGRATED_KEY) == b"":
         return 0
     newest = notes.get(MIGRATED_KEY, b"")

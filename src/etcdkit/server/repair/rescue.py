@@ -76,6 +76,7 @@ class Rescued:
     uncertain: list[str] = field(default_factory=list)
     has_unapplied: bool = False  # `apply_uncertain` would apply more entries
     version: str = ""  # the last cluster version; "" if none is left
+    is_verified: bool = True  # False if a note names a check that was not possible
 
 
 @contextmanager
@@ -101,7 +102,11 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         database = work.open_database()
         stack.callback(database.close)
         v2store = work.read_v2(database)
-        yield Rescued(database, v2store, work.notes, work.missing, work.uncertain, work.has_unapplied, work.version)
+        unchecked = list(work.find_unchecked())
+        notes = work.notes + unchecked
+        yield Rescued(
+            database, v2store, notes, work.missing, work.uncertain, work.has_unapplied, work.version, not unchecked
+        )
 
 
 def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
@@ -175,6 +180,7 @@ class _Work:
         self._snapshot_indexes = _find_snapshot_indexes(data_dir, log)
         self._is_from_nothing = _is_from_nothing(facts, log)
         self._was_imported = bool(facts.log.id_file.import_digest)
+        self._began_empty = facts.log.id_file.began_empty
         self._log_end = log.entries[-1].index if log.entries else 0
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
@@ -430,11 +436,16 @@ class _Work:
             self.uncertain.append(f"records whose checksums are lost were taken as they are, in the buckets: {names}")
         if self._base.is_unproven:
             self.uncertain.append(f"all keys: nothing proves that the log continues {self._base.name}")
-        if (unchecked := min(self._base.compared_after, self._base.trusted_after)) > 1:
-            self.notes.append(
-                f"values up to revision {unchecked} cannot be compared with the log, "
-                "so a changed byte in one of them is not noticed"
-            )
+
+    def find_unchecked(self) -> Iterator[str]:
+        """Name the losses that would have left no sign in these files."""
+        base, effect = self._base, "so a changed byte in one of them is not noticed"
+        if (revision := min(base.compared_after, base.trusted_after)) > 1:
+            yield f"values up to revision {revision} cannot be compared with the log, {effect}"
+        if base.predates_checksums:
+            yield f"users, roles and leases may have been written without checksums, {effect}"
+        if not base.index and self._is_from_nothing and not self._began_empty:
+            yield "the log does not prove that it began without keys, so a loss of restored keys is not noticed"
 
 
 def _read_items(database: StoreReader | BoltReader, bucket: buckets.Bucket) -> list[tuple[bytes, bytes]]:

@@ -5,16 +5,19 @@ from contextlib import closing
 
 import pytest
 
+from etcdkit.admin.advice import report_of
 from etcdkit.cli.etcdutl.main import run
 from etcdkit.pb import auth_pb2, etcdserver_pb2, rpc_pb2
 from etcdkit.pb.raft_values import HardState
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
+from etcdkit.server.datadir.store_id import IdFile, make_id
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.unit.server.repair.test_log_replay import add_member, entry, v2
+from tests.unit.storage.stored import change_in_place, open_migrated, open_without_checksums
 
 LEARNERS = [
     add_member(1, 1),
@@ -24,13 +27,13 @@ LEARNERS = [
 ]
 
 
-def write_member(data_dir, entries, *, own_id=1, accepted_ids=()):
+def write_member(data_dir, entries, *, own_id=1, accepted_ids=(), open_store=Backend.open):
     member = data_dir / "member"
     (member / "snap").mkdir(parents=True)
     metadata = etcdserver_pb2.Metadata(NodeID=own_id, ClusterID=2).SerializeToString()
     with closing(Wal.create(str(member / "wal"), metadata, segment_bytes=1 << 16)) as wal:
         wal.persist(wal.encode(entries, HardState(1, 1, len(entries))))
-    with closing(Backend.open(member)) as backend:
+    with closing(open_store(member)) as backend:
         replay = OfflineApplier(backend)
         replay.membership.accepted_ids = accepted_ids
         for each in entries:
@@ -95,3 +98,27 @@ def test_a_damaged_role_is_taken_from_the_log(name, tmp_path):
     with rescue(DataDir(tmp_path), tmp_path / "scratch") as rescued:
         assert list(rescued.database.iterate(b"authRoles")) == [[(name, stored)]]
         assert not rescued.missing
+
+
+@pytest.mark.parametrize("is_migrated", [False, True])
+def test_a_role_that_had_no_checksum_is_not_called_complete(is_migrated, tmp_path):
+    entries = [add_member(1, 1), entry(2, auth_role_add=rpc_pb2.AuthRoleAddRequest(name=b"reader"))]
+    write_member(tmp_path / "new", entries)
+    assert "Nothing is missing" in report_of(look(tmp_path / "new"))
+
+    write_member(tmp_path / "old", entries, open_store=open_without_checksums)
+    change_in_place(tmp_path / "old/member/snap/db", b"reader", b"leader")
+    if is_migrated:
+        open_migrated(tmp_path / "old/member").close()
+    report = report_of(look(tmp_path / "old"))
+    assert "users, roles and leases" in report and "Nothing is missing" not in report
+
+
+@pytest.mark.parametrize("began_empty", [False, True])
+def test_a_log_alone_is_complete_only_if_it_began_without_keys(began_empty, tmp_path):
+    write_member(tmp_path, [add_member(1, 1), entry(2, put=rpc_pb2.PutRequest(key=b"key"))])
+    DataDir(tmp_path).db.unlink()
+    DataDir(tmp_path).id_file.write_bytes(IdFile(make_id(), began_empty=began_empty).encode())
+    report = report_of(look(tmp_path))
+    assert ("Nothing is missing" in report) == began_empty
+    assert ("a loss of restored keys is not noticed" in report) != began_empty
