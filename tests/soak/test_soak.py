@@ -29,7 +29,7 @@ MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 3)
 FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"
 SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or 1)
 # In each wave the store grows to the peak, and shrinks again.
-WAVES = 3 if MINUTES >= 10 else 2
+WAVES = max(3, int(MINUTES / 10)) if MINUTES >= 10 else 2
 PEAK_BYTES = int(min(500, 25 * MINUTES) * usage.MB)
 GROWTH_STEP_BYTES = 100 * usage.MB
 # No member of a healthy cluster logs these. A repair would hide a false alarm.

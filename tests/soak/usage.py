@@ -29,5 +29,6 @@ def _count_bytes(directory):
 
 
 def find_growth(earlier, last):
-    """Return the names of what has not levelled off."""
+    """Return the names of what has not levelled off. Later samples do not count: a slow leak raises them, too."""
+    earlier = earlier[:2]
     return [name for name, slack in SLACK.items() if last[name] > max(each[name] for each in earlier) + slack]
