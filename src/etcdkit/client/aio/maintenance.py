@@ -14,6 +14,7 @@ from etcdkit.base.files import open_private
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
 from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -24,8 +25,6 @@ from etcdkit.pb import rpc_pb2 as rpc
 # bbolt writes whole pages, so the size shows whether the SHA-256 of the data follows at the end.
 SECTOR_BYTES: Final = 512
 DIGEST_BYTES: Final = 32
-# A load balancer that picks members at random then misses the leader less than once in 20,000 calls.
-MOVE_LEADER_ATTEMPTS_PER_MEMBER: Final = 10
 
 
 async def download_snapshot(
@@ -159,13 +158,10 @@ class AsyncMaintenance:
         status = await self.status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)
-        endpoint = urls[0] if urls else ""
-        for _ in range(MOVE_LEADER_ATTEMPTS_PER_MEMBER * len(members)):
+        for endpoint in leader_endpoints(urls[0] if urls else "", len(members)):
             with suppress(NotLeader):
                 await self._client.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
                 return
-            # The URL is shared, or the leader has changed. A refusal has no effect, so try the endpoints in turn.
-            endpoint = ""
         raise NotLeader
 
     async def save_snapshot(self, path: str | Path) -> None:

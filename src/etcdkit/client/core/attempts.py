@@ -34,6 +34,8 @@ LIMITED_SECONDS_MIN: Final = 1.0
 LIMITED_SECONDS_MAX: Final = 600.0
 # In addition to the time for which the member holds a refusal back.
 LIMITED_PAUSE_SECONDS: Final = 0.1
+# A load balancer that picks members at random then misses the leader less than once in 20,000 calls.
+LEADER_ATTEMPTS_PER_MEMBER: Final = 10
 PAUSE_SECONDS: Final = 0.025
 ELECTION_BACKOFF_MAX: Final = 8  # the pause grows by up to this factor: waiting writes must not slow an election down
 PAUSE_JITTER_FRACTION: Final = 0.10
@@ -65,6 +67,17 @@ RETRIED: Final = {
 class Attempts:
     """`limit` counts the failures of reads and writes; watches and keep-alives have none."""
 
+    # Most calls succeed at once, and never set these.
+    needs_leader = False  # the call has `hasleader`: a member without a leader refuses it before proposing it
+    is_unsent = True  # no attempt can have had an effect
+    failures = 0
+    refusals = 0  # those failures that were refused tokens
+    _leaderless = 0  # these count against the deadline only: an election may take any number of attempts
+    _unsent = 0  # these, too
+    _is_read_only = False
+    _limited_until = -inf
+    _timeout: float | None = None
+
     def __init__(
         self, use: str, endpoints: int, deadline: float | None, *, can_log_in: bool, limit: int = ATTEMPTS_MAX
     ) -> None:
@@ -73,15 +86,6 @@ class Attempts:
         self.can_log_in = can_log_in
         self._limit = limit
         self.deadline = deadline
-        self.needs_leader = False  # the call has `hasleader`: a member without a leader refuses it before proposing it
-        self.is_unsent = True  # no attempt can have had an effect
-        self.failures = 0
-        self.refusals = 0  # those failures that were refused tokens
-        self._leaderless = 0  # these count against the deadline only: an election may take any number of attempts
-        self._unsent = 0  # these, too
-        self._is_read_only = False
-        self._limited_until = -inf
-        self._timeout: float | None = None
 
     def require_leader(self, *, is_read_only: bool = False) -> None:
         """Fail over from a member without a leader. The only member may as well hold the write."""
@@ -159,6 +163,14 @@ def _pause_seconds(attempts: int, endpoints: int, chance: float) -> float:
     if attempts % quorum:
         return 0.0
     return PAUSE_SECONDS * (1 + PAUSE_JITTER_FRACTION * (2 * chance - 1))
+
+
+def leader_endpoints(leader_url: str, members: int) -> list[str]:
+    """Return where a call for the leader goes while members answer "not leader", which has no effect.
+
+    The leader's URL may be shared, or the leader may have changed. "" stands for the client's next endpoint.
+    """
+    return [leader_url, *[""] * (LEADER_ATTEMPTS_PER_MEMBER * members)]
 
 
 def reconnect_seconds(rounds: int) -> float:
