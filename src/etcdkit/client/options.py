@@ -13,6 +13,7 @@ from etcdkit.client.errors import NotSent
 from etcdkit.client.log import logger
 from etcdkit.client.rpc.dialing import DIAL_SECONDS
 from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.client.space import Space, Text, to_bytes
 from etcdkit.transport.grpc.keepalive import Keepalive
 
@@ -47,6 +48,8 @@ class Options:
     space: Space
     timeout: float | None
     server_name: str = ""  # that the certificates must have; empty for the host of each endpoint
+    # One for all threads, watches and event loops. Otherwise each new one would begin at a member that hangs.
+    setbacks: Setbacks = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def connect(
         self, make: Callable[..., RpcClients], endpoints: tuple[str, ...] = (), login: object = None
@@ -63,6 +66,7 @@ class Options:
             password=self.password,
             login=None if endpoints else login,  # those endpoints may belong to another cluster
             patience_seconds=PATIENCE_SECONDS,
+            setbacks=None if endpoints else self.setbacks,
         )
 
 

@@ -40,6 +40,7 @@ from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.pool import Connection, Pool
 from etcdkit.client.rpc.request import is_read_only
+from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingStream
 from etcdkit.transport.grpc.client_call import unary_result
@@ -95,13 +96,14 @@ class Caller:
         token: bytes = b"",
         login: Login | None = None,
         patience_seconds: float = inf,
+        setbacks: Setbacks | None = None,
     ) -> None:
         """`request_bytes_max`: larger requests are refused without being sent. None: the cluster's limit decides.
         `response_bytes_max`: a larger response fails its call. `token`: sent with each call, if there is no user.
         `login`: shared with other clients. `patience_seconds`: after so long at the latest, a read or a renewal is also
-        sent to another member."""
+        sent to another member. `setbacks`: shared with other clients of the same endpoints."""
         self.endpoints = [Endpoint(text) for text in endpoints]
-        self.health = Health(self.endpoints)
+        self.health = Health(self.endpoints, setbacks)
         dialing = Dialing(
             dial_timeout,
             ssl_context=ssl_context,
@@ -134,7 +136,7 @@ class Caller:
         use = READ if target.repeatable else WRITE
         attempts = Attempts(use, endpoints, self.deadline(timeout), can_log_in=can_log_in)
         if target.needs_leader:
-            attempts.require_leader(is_read_only=isinstance(request, rpc.TxnRequest) and is_read_only(request))
+            attempts.require_leader(is_read_only=type(request) is rpc.TxnRequest and is_read_only(request))
         if self.limited_seconds:
             attempts.wait_for_limits(self.limited_seconds, monotonic())
         while True:

@@ -11,7 +11,7 @@ from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.log import logger
 from etcdkit.client.rpc import errors
 from etcdkit.client.rpc.endpoint import Endpoint
-from etcdkit.client.rpc.rotation import Rotation
+from etcdkit.client.rpc.rotation import Rotation, Setbacks
 from etcdkit.transport.grpc.client_call import Address
 from etcdkit.transport.grpc.race import STAGGER_SECONDS
 
@@ -22,7 +22,7 @@ LEADERLESS_STAGGER_SECONDS: Final = 2.0
 class Health:
     """A "place" is an index of `endpoints`. As in etcd's client, an endpoint that is no address is never used."""
 
-    def __init__(self, endpoints: Sequence[Endpoint]) -> None:
+    def __init__(self, endpoints: Sequence[Endpoint], setbacks: Setbacks | None = None) -> None:
         if not endpoints:
             raise EtcdError(errors.NO_ENDPOINTS_TEXT, UNAVAILABLE)
         self.endpoints: list[Endpoint] = []
@@ -35,7 +35,7 @@ class Health:
                 logger().warning("endpoint is not used: %s", error)
             else:
                 self.endpoints.append(endpoint)
-        self._rotation = Rotation(len(self.endpoints))
+        self._rotation = Rotation(len(self.endpoints), setbacks)
         self._failing: set[int] = set()  # logged as failed, and not yet as back
         self._lacks_leader = False  # the last call has failed for that reason
 
@@ -70,4 +70,5 @@ class Health:
     def note_success(self, at: int) -> None:
         self._lacks_leader = False
         self._rotation.note_success(at)
-        self.note_connected(at)
+        if self._failing:
+            self.note_connected(at)

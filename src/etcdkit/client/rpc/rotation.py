@@ -5,43 +5,55 @@ Without this a member that hangs would cost one call of every round.
 
 from __future__ import annotations
 
-from typing import Final
+from math import inf
+from typing import Final, NamedTuple
 
 # How long an endpoint is avoided after its first failure; the time doubles with each further one.
 AVOID_SECONDS_FIRST: Final = 5.0
 AVOID_SECONDS_MAX: Final = 60.0
 
 
+class Setback(NamedTuple):
+    """The failures of an endpoint since its last success."""
+
+    failures: int
+    failed_at: float
+    avoided_until: float
+
+
+# By the place of the endpoint. Threads share it without a lock: a lost update only changes a preference.
+Setbacks = dict[int, Setback]
+
+
 class Rotation:
     """The turns of `count` endpoints. Times are those of `time.monotonic`."""
 
-    __slots__ = ("_avoided_until", "_count", "_failures", "_turn")
+    __slots__ = ("_count", "_setbacks", "_turn")
 
-    def __init__(self, count: int) -> None:
-        self._avoided_until = [0.0] * count
-        self._failures = [0] * count
+    def __init__(self, count: int, setbacks: Setbacks | None = None) -> None:
+        self._setbacks = {} if setbacks is None else setbacks
         self._count = count
         self._turn = 0
 
     def next(self, now: float) -> int:
-        """Return the place of the endpoint to use. If all are avoided: the one whose time ends first."""
+        """Return the place of the endpoint to use."""
         at = self._turn
-        if self._avoided_until[at] > now:
+        if at in self._setbacks:
             at = self.order(at, now)[0]
         self._turn = (at + 1) % self._count
         return at
 
     def order(self, first: int, now: float) -> list[int]:
-        """Return all places: those that are not avoided in turn from `first`, then the others as their times end."""
+        """Return all places: those that are not avoided in turn from `first`, then the others as they last failed."""
+        avoided = {at: each.failed_at for at, each in self._setbacks.copy().items() if each.avoided_until > now}
         in_turn = [(first + step) % self._count for step in range(self._count)]
-        return sorted(in_turn, key=lambda at: max(self._avoided_until[at], now))
+        return sorted(in_turn, key=lambda at: avoided.get(at, -inf))
 
     def note_failure(self, at: int, now: float) -> None:
-        seconds = min(AVOID_SECONDS_FIRST * 2 ** min(self._failures[at], 10), AVOID_SECONDS_MAX)
-        self._failures[at] += 1
-        self._avoided_until[at] = now + seconds
+        last = self._setbacks.get(at)
+        failures = 0 if last is None else last.failures
+        seconds = min(AVOID_SECONDS_FIRST * 2 ** min(failures, 10), AVOID_SECONDS_MAX)
+        self._setbacks[at] = Setback(failures + 1, now, now + seconds)
 
     def note_success(self, at: int) -> None:
-        if self._failures[at]:
-            self._failures[at] = 0
-            self._avoided_until[at] = 0.0
+        self._setbacks.pop(at, None)

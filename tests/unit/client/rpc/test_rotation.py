@@ -34,3 +34,12 @@ def test_if_all_failed_the_earliest_is_next() -> None:
     rotation.note_failure(0, 5.0)
     rotation.note_failure(1, 1.0)
     assert rotation.next(2.0) == 1
+
+
+def test_a_rolling_restart_does_not_make_the_last_member_preferred():
+    rotation = Rotation(3)
+    for _ in range(10):
+        rotation.note_failure(0, 1.0)
+        rotation.note_failure(1, 10.0)
+    rotation.note_failure(2, 20.0)
+    assert rotation.order(2, 21.0) == [0, 1, 2]
