@@ -14,9 +14,8 @@ AVOID_SECONDS_MAX: Final = 60.0
 
 
 class Setback(NamedTuple):
-    """The failures of an endpoint since its last success."""
+    """The last failure of an endpoint that has not answered since."""
 
-    failures: int
     failed_at: float
     avoided_until: float
 
@@ -28,10 +27,11 @@ Setbacks = dict[int, Setback]
 class Rotation:
     """The turns of `count` endpoints. Times are those of `time.monotonic`."""
 
-    __slots__ = ("_count", "_setbacks", "_turn")
+    __slots__ = ("_count", "_failures", "_setbacks", "_turn")
 
     def __init__(self, count: int, setbacks: Setbacks | None = None) -> None:
         self._setbacks = {} if setbacks is None else setbacks
+        self._failures = [0] * count  # not shared: one restart fails all threads, and must count once
         self._count = count
         self._turn = 0
 
@@ -50,10 +50,11 @@ class Rotation:
         return sorted(in_turn, key=lambda at: avoided.get(at, -inf))
 
     def note_failure(self, at: int, now: float) -> None:
-        last = self._setbacks.get(at)
-        failures = 0 if last is None else last.failures
-        seconds = min(AVOID_SECONDS_FIRST * 2 ** min(failures, 10), AVOID_SECONDS_MAX)
-        self._setbacks[at] = Setback(failures + 1, now, now + seconds)
+        seconds = min(AVOID_SECONDS_FIRST * 2 ** min(self._failures[at], 10), AVOID_SECONDS_MAX)
+        self._failures[at] += 1
+        last = self._setbacks.get(at, Setback(now, now))
+        self._setbacks[at] = Setback(now, max(now + seconds, last.avoided_until))
 
     def note_success(self, at: int) -> None:
+        self._failures[at] = 0
         self._setbacks.pop(at, None)

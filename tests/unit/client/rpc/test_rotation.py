@@ -43,3 +43,11 @@ def test_a_rolling_restart_does_not_make_the_last_member_preferred():
         rotation.note_failure(1, 10.0)
     rotation.note_failure(2, 20.0)
     assert rotation.order(2, 21.0) == [0, 1, 2]
+
+
+def test_a_failure_that_many_threads_see_counts_once():
+    setbacks = {}
+    for _ in range(8):
+        Rotation(3, setbacks).note_failure(0, 0.0)
+    assert Rotation(3, setbacks).next(AVOID_SECONDS_FIRST - 0.1) == 1
+    assert Rotation(3, setbacks).next(AVOID_SECONDS_FIRST) == 0
