@@ -46,7 +46,7 @@ from etcdkit.server.repair.log_alignment import LogAlignment
 from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, find_learner_doubt, replay_v2
 from etcdkit.server.repair.lost_records import refill
-from etcdkit.server.repair.value_check import check_values
+from etcdkit.server.repair.value_check import check_values, clear_confirmed
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import behavior_of
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
@@ -120,6 +120,7 @@ def _find_own_states(facts: Facts, log: LogRemains) -> list[DatabaseState]:
             # A store was made from the file beside it, or has replaced it.
             state.is_unproven = not (is_store and states) and not is_import_of_log(data_dir, facts.log)
         states.append(state)
+        clear_confirmed(states[0], state)
         is_intact = state.is_openable or (database.is_bolt and state.name == str(database.path))
         if is_intact and state.index >= max(1, facts.log.snapshot.index) and not state.suspects:
             break

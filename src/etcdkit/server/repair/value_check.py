@@ -7,7 +7,10 @@ revisions as entries that may write (see `log_alignment`).
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final
+
+from google.protobuf.message import DecodeError
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.kv_pb2 import KeyValue
@@ -48,13 +51,14 @@ class _Puts:
 
 
 def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool) -> None:
-    """Add the records that differ from the log to `state.suspects`, and set `state.compared_after`."""
+    """Correct `state.suspects` by what the log confirms or contradicts, and set `state.compared_after`."""
     state.compared_after = state.revision
     if state.index > log.settled and (log.is_end_damaged or log.is_end_abrupt):
         return  # the lost records may have replaced the last entries
     puts = _Puts(log, state)
     if not puts.revisions:
         return
+    state.suspects = [each for each in state.suspects if each.digest not in puts.revisions]
     # More revisions than entries that may write show a restore, even if the log has no sign of it.
     if is_from_nothing and puts.after_index == 0 and puts.after_revision <= 1 and not log.faults:
         state.compared_after = 1
@@ -76,3 +80,19 @@ def check_values(state: DatabaseState, log: LogRemains, *, is_from_nothing: bool
     state.read(take)
     named = {suspect.revision for suspect in state.suspects}
     state.suspects += [each for each in unknown if each.revision > state.compared_after and each.revision not in named]
+
+
+def clear_confirmed(state: DatabaseState, other: DatabaseState) -> None:
+    """Remove the suspects that another file has, too. Binary values are no reason to prefer an older copy."""
+    if not state.suspects or other.name == state.name:
+        return
+    unconfirmed = {(each.revision, each.digest): each for each in state.suspects}
+
+    def take(bucket: Bucket, record: bytes, stored: bytes) -> None:
+        if bucket == buckets.KEY:
+            with suppress(DecodeError):
+                kv = KeyValue.FromString(stored)
+                unconfirmed.pop((kv.mod_revision, digest_of(kv.key, kv.value)), None)
+
+    other.read(take)
+    state.suspects = list(unconfirmed.values())

@@ -142,6 +142,19 @@ def test_the_rescue_doubts_records_that_are_older_than_their_checksums(tmp_path,
     data_dir.imported_db.unlink()
     with rescue(data_dir, tmp_path / "scratch") as rescued:
         assert "Nothing is missing" not in report_of(rescued)
+        assert rescued.missing or rescued.uncertain
+
+
+@pytest.mark.parametrize(("restored", "later"), [("\0" * 1200, "later"), ("restored", "\0" * 1200)], ids=["db", "log"])
+def test_binary_data_does_not_make_the_rescue_prefer_a_leftover_file(tmp_path, restored, later):
+    data_dir = restore(tmp_path, "victim", restored)
+    serve(tmp_path, later)
+    (data_dir.snap / "db.no-checksums").touch()
+    open_migrated(data_dir.member).close()
+    change_in_place(data_dir.imported_db, b"victim", b"broken")
+    with rescue(data_dir, tmp_path / "scratch") as rescued:
+        assert read_keys(rescued.database) == ["victim", restored, later]
+        assert not rescued.uncertain
 
 
 def test_a_copy_of_the_store_is_read_like_a_snapshot(data_dir, tmp_path, capfd):
