@@ -6,6 +6,7 @@ import sys
 import threading
 from contextlib import AsyncExitStack, contextmanager, suppress
 from itertools import count
+from traceback import walk_stack
 
 import pytest
 
@@ -41,6 +42,11 @@ def test_watches_leave_room_for_other_calls(server, http2):
     asyncio.run(scenario())
 
 
+def is_in_finalizer(frame):
+    """The collector may run one at any time, and Python passes no exception from there to the reader."""
+    return any(each.f_code.co_name == "__del__" for each, _ in walk_stack(frame))
+
+
 @contextmanager
 def interrupted_at(place):
     """Raise KeyboardInterrupt at the nth place of etcdkit where Python runs signal handlers, and catch it."""
@@ -48,7 +54,7 @@ def interrupted_at(place):
 
     def profile(frame, event, _):
         if event in ("call", "c_return") and frame.f_globals["__name__"].startswith("etcdkit."):
-            if not frame.f_code.co_name.startswith(("__del__", "<genexpr>")) and next(places) == place:
+            if frame.f_code.co_name != "<genexpr>" and not is_in_finalizer(frame) and next(places) == place:
                 raised.append(frame.f_code.co_name)
                 raise KeyboardInterrupt
 
