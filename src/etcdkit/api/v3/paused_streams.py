@@ -16,10 +16,10 @@ from collections.abc import Callable
 from typing import Final, Protocol
 
 # The interval of the rounds: no event tells that a connection has room again.
-ROUND_SECONDS: Final = 0.01
+ROUND_SECONDS: Final = 0.003
 # In one round, so many streams of a connection are asked, and they may do so much work (see `Resume`).
-LOOKS_MAX: Final = 1000
-WORK_MAX: Final = 100
+LOOKS_MAX: Final = 300
+WORK_MAX: Final = 30
 
 # Lets a stream write if it has room. Returns its work, 1 for messages that were made already; 0 if it stays paused.
 Resume = Callable[[], int]

@@ -36,7 +36,7 @@ from etcdkit.transport.grpc.call import Call
 
 SORT_TEXT: Final = "RangeStream does not support custom sort orders"
 FILTER_TEXT: Final = "RangeStream does not support revision filters"
-# To build one message takes about a millisecond: ten of them are the work of a round of paused streams.
+# To build one message takes about a millisecond: three of them are the work of a round of paused streams.
 MESSAGE_WORK: Final = 10
 _RANGE_RESPONSE_TAG: Final = b"\x0a"
 
