@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import socket
+import sys
 import weakref
 from collections.abc import Callable
 from typing import Any
@@ -105,9 +106,85 @@ def test_a_read_that_was_full_is_the_last_one_of_its_turn() -> None:
 
     served.session.data_received(upload)
     assert not served.wire.reading
-    served.loop.turn()
+    for _ in range(9):  # a slow machine parses one piece of 16 KiB per turn
+        served.loop.turn()
 
     assert served.wire.reading and served.session.alive
+
+
+def opened_calls(count):
+    return b"".join(wire.headers(1 + 2 * number, wire.request_fields(PATH)) for number in range(count))
+
+
+def test_a_turn_that_parses_the_rest_of_a_read_does_not_read_again():
+    served = Served(UnaryMethod(lambda call: call.respond(b"")))
+
+    served.session.data_received(opened_calls(10_000))
+    while served.session.open_streams < 10_000:
+        served.loop.turn()
+        assert not served.wire.reading
+    served.loop.turn()
+
+    assert served.wire.reading
+
+
+class Costly:
+    """A streaming call whose start and end each take longer than a short turn, and a fraction of a normal one."""
+
+    def __init__(self, call, done, response):
+        self.done = done
+        call.write(response)
+        self.work()
+
+    def work(self):
+        self.done.append(self)
+        until = monotonic() + 0.0003
+        while monotonic() < until:
+            pass
+
+    def on_close(self, error):
+        self.work()
+
+
+def most_per_turn(served, done):
+    counts = []
+    while served.loop.due:
+        before = len(done)
+        served.loop.turn()
+        counts.append(len(done) - before)
+    return max(counts)
+
+
+@pytest.mark.parametrize(("unread_mib", "is_short"), [(17, True), (15, False)])
+def test_turns_are_short_only_above_the_limit_of_unread_data(unread_mib, is_short):
+    done = []
+    responses = iter([bytes(unread_mib << 20)])
+    served = Served(StreamMethod(lambda call: Costly(call, done, next(responses, b""))))
+    served.session.data_received(opened_calls(100))
+
+    assert (most_per_turn(served, done) == 1) == is_short
+    assert len(done) == 100 and served.session.alive
+
+    served.session.connection_lost(None)
+    assert (most_per_turn(served, done) == 1) == is_short
+    assert len(done) == 200
+
+
+def test_thousands_of_lost_calls_are_freed_over_several_turns():
+    served = Served(UnaryMethod(lambda call: call.respond(b"")))
+    without_calls = sys.getrefcount(served.session)  # each call refers to its session
+    served.session.data_received(opened_calls(5000))
+    while served.loop.due:
+        served.loop.turn()
+
+    served.session.connection_lost(None)
+    after_first_turn = sys.getrefcount(served.session)
+    while served.loop.due:
+        served.loop.turn()
+    at_the_end = sys.getrefcount(served.session)
+
+    assert after_first_turn > 3000
+    assert at_the_end <= without_calls
 
 
 def test_a_lost_connection_leaves_nothing_for_later() -> None:

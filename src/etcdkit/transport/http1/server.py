@@ -49,7 +49,7 @@ PIPELINED_MAX: Final = 64
 # A chunk has at least five bytes of overhead: no ordinary client sends chunks of less than five bytes on average.
 OVERHEAD_PER_BODY_BYTE: Final = 1
 # How long the bytes of one read may be parsed before other connections get their turn.
-PARSE_SECONDS_MAX: Final = 0.002
+PARSE_SECONDS_MAX: Final = 0.0005
 # Go's server keeps an idle connection for ever; uvicorn needs a number.
 KEEP_ALIVE_SECONDS: Final = 300
 # How long a client that has shut down its sending side may wait for its response.

@@ -180,6 +180,8 @@ cdef class Session:
     # Reasons to pause reading: the transport is paused and too much is unsent; too many calls are running; or events wait for the
     # loop's next turn. Invariant: the transport reads <=> none of them.
     cdef bint unsent, crowded, turn_is_over
+    cdef double last_turn_seconds          # the length of its turns when the connection was lost
+    cdef list lost_calls                   # those that were open then, until they are freed
     cdef bytes rest                        # the unparsed part of the last read; Invariant: not None => turn_is_over
     # Receive budget. Invariant: each is the sum of the like-named field over this session's streams.
     cdef readonly size_t held_bytes, pending_bytes, reserved_bytes, queued_bytes

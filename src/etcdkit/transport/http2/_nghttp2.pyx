@@ -22,8 +22,8 @@ limited by the stream windows and these counters:
             deadlock, since those answers do not depend on what the client sends next.
   queued    answers waiting for the client's window or socket. Above the limit new requests wait before their handlers run.
 
-Time is limited, too: the data of one read is parsed, and its calls dispatched, for TURN_SECONDS_MAX each; the rest waits for
-the loop's next turn, and nothing more is read from that connection until then.
+Time is limited, too: one read is parsed for PARSE_SECONDS_MAX, and its calls are dispatched for TURN_SECONDS_MAX; the rest
+waits for the loop's next turn, and nothing more is read from that connection until then.
 
 Misbehaviour of a peer costs tokens of one bucket ("glitches"); an empty bucket ends the connection with
 GOAWAY(ENHANCE_YOUR_CALM). Resets of calls that got no response have a bucket of their own.
@@ -32,6 +32,7 @@ It holds no etcd logic: texts and codes of refused calls are decided by `hooks` 
 """
 
 import collections
+import re
 from time import perf_counter
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -175,15 +176,19 @@ cdef double IDLE_PING_INTERVAL = 2 * 3600.0
 # Unary calls of one connection whose handlers run: reading stops at this number and resumes at half of it. Their answers do not
 # depend on anything that the client still sends.
 cdef long UNARY_RUNNING_MAX = 2048
-# How long the data of one connection may be parsed, or its calls dispatched, before other connections get their turn.
+# How long the calls of one connection may be dispatched before other connections get their turn.
 cdef double TURN_SECONDS_MAX = 0.002
-cdef double OFFENDER_TURN_SECONDS_MAX = 0.001
+cdef double SHORT_TURN_SECONDS_MAX = 0.00025
 cdef double OFFENCES_FORGIVEN = 10
+# The same for parsing. It takes about a microsecond per call, so this yields as many calls as a turn can dispatch.
+cdef double PARSE_SECONDS_MAX = 0.00025
 cdef Py_ssize_t PARSED_PIECE_BYTES = 16384
 # A read of this size has filled its buffer: the loop would then read this socket up to 32 times before it serves others.
 cdef Py_ssize_t FULL_READ_BYTES = 128 * 1024
 # Deferred calls that are retried at once; the next ones follow when those are answered.
 cdef int RETRIED_AT_ONCE_MAX = 64
+# Calls of a lost connection that are freed in one turn.
+cdef Py_ssize_t FREED_AT_ONCE_MAX = 1024
 # The cost of a message that cannot be decompressed, in glitches: it may have taken milliseconds.
 cdef double BAD_COMPRESSION_COST = 25.0
 # Precision of deadlines: there is one timer per endpoint, and none per call.
@@ -223,7 +228,7 @@ cpdef double monotonic() noexcept nogil:
 def percent_encode(str text):
     """Return the text as a grpc-message: UTF-8, with everything outside of 0x20-0x7e, and '%', percent-encoded."""
     cdef bytes raw = text.encode("utf-8", "replace")
-    return b"".join([bytes((c,)) if 0x20 <= c <= 0x7E and c != 0x25 else b"%%%02X" % c for c in raw])
+    return re.sub(rb"[^ -~]|%", lambda found: b"%%%02X" % ord(found[0]), raw)
 
 
 include "linger.pxi"

@@ -108,7 +108,7 @@ cdef bint take_colon_field(Session session, Stream call, const uint8_t *name, si
     if kind == FIELD_METHOD:
         call.is_post = value_size == 4 and same(value, b"POST", 4)
         if session.bridge is not None:
-            add_field(call, b":method", PyBytes_FromStringAndSize(<char *>value, value_size))
+            return repeat_field(session, call, name, name_size, value, value_size)
         return call.is_post or nghttp2_check_header_value(value, value_size)
     if kind == FIELD_SCHEME:
         return value_size == 4 and same(value, b"http", 4) or value_size == 5 and same(value, b"https", 5) \

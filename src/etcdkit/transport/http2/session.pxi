@@ -119,7 +119,7 @@ cdef class Session:
         cdef ssize_t taken
         cdef Py_ssize_t at = 0, piece, size = PyBytes_GET_SIZE(data)
         cdef bint in_pieces = self.endpoint.server and self.endpoint.loop is not None and size > PARSED_PIECE_BYTES
-        cdef double until = monotonic() + self.turn_seconds() if in_pieces else 0
+        cdef double until = monotonic() + PARSE_SECONDS_MAX if in_pieces else 0
         while at < size and self.h2 != NULL and not self.doomed:
             piece = min(size - at, <Py_ssize_t>PARSED_PIECE_BYTES) if in_pieces else size
             taken = nghttp2_session_mem_recv(self.h2, <uint8_t *>PyBytes_AS_STRING(data) + at, piece)
@@ -147,22 +147,34 @@ cdef class Session:
         cdef nghttp2_session *h2 = self.h2
         if h2 == NULL:
             return
+        self.last_turn_seconds = self.turn_seconds()
         self.h2 = NULL
         self.fd = -1
         # nghttp2 does not report the open streams of a deleted session as closed: that is done here.
         nghttp2_session_del(h2)
         self.endpoint.live.discard(self)
         self.endpoint.connections -= 1
+        self.lost_calls = []
         while self.first_open != NULL:
             call = <Stream>self.first_open
+            self.lost_calls.append(call)
             call_closed(self, call, CONNECTION_LOST_ERROR)
         self.reserve_queue = None
         self.postponed = []
+        self.free_lost_calls()
         self.turn_is_over = False
         self.rest = None
         self.dispatch()
         if self.endpoint.hooks is not None:
             self.endpoint.hooks.lost(self, exc)
+
+    def free_lost_calls(self):
+        """Free the calls of a lost connection over several turns: thousands of them take milliseconds."""
+        if len(self.lost_calls) > FREED_AT_ONCE_MAX and self.may_go_on_later():
+            del self.lost_calls[:FREED_AT_ONCE_MAX]
+            self.endpoint.loop.call_soon(self.free_lost_calls)
+        else:
+            self.lost_calls = None
 
     def pause_writing(self):
         self.writable = False
@@ -560,9 +572,14 @@ cdef class Session:
         self.dispatch()
 
     cdef double turn_seconds(self):
-        """Return how long this connection may use the loop per turn: less if its peer misbehaved recently."""
+        """Return how long this connection may use the loop per turn: less if its peer misbehaves or does not read."""
+        if self.h2 == NULL:
+            # The calls of a lost connection must end as fast as they began, or a client that reconnects piles them up.
+            return self.last_turn_seconds
         if self.glitch_tokens < self.endpoint.glitch_burst - OFFENCES_FORGIVEN:
-            return OFFENDER_TURN_SECONDS_MAX
+            return SHORT_TURN_SECONDS_MAX
+        if self.endpoint.server and self.queued_bytes > self.endpoint.queued_bytes_max:
+            return SHORT_TURN_SECONDS_MAX
         return TURN_SECONDS_MAX
 
     cdef end_turn(self):
@@ -582,6 +599,7 @@ cdef class Session:
         if self.rest is not None and not self.turn_is_over:
             rest, self.rest = self.rest, None
             self.data_received(rest)
+            self.end_turn()  # or the loop would read from the socket in this same turn
 
     cdef start_unary(self, Stream call):
         """A complete request: call its handler, unless the call is over or the client has too much unread data."""
