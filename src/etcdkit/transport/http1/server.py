@@ -39,6 +39,7 @@ from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
+from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
 
@@ -290,6 +291,7 @@ class GuardedHttp(HttpToolsProtocol):
                 self._rest = data[at:]
                 self.transport.pause_reading()
                 self.loop.call_soon(self._go_on)
+                yield_to_threads()
                 return
 
     def _serve_plainly(self, data: bytes) -> bool:

@@ -45,6 +45,7 @@ from etcdkit.transport.http2.nghttp2 cimport *
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
+from etcdkit.transport.gil import yield_to_threads
 
 cdef extern from "Python.h":
     int _PyBytes_Resize(PyObject **, Py_ssize_t) except -1

@@ -130,6 +130,7 @@ cdef class Session:
             if in_pieces and at < size and not self.doomed and monotonic() > until:
                 self.rest = data[at:]
                 self.end_turn()
+                yield_to_threads()
                 return
 
     def input_failed(self, int code):
@@ -559,6 +560,7 @@ cdef class Session:
                         self.events = batch[done:] + self.events
                         if self.events:
                             self.end_turn()
+                            yield_to_threads()
                         return
         finally:
             self.dispatching = False

@@ -1,0 +1,18 @@
+"""Lets other threads run while a connection keeps the event loop busy.
+
+A busy loop never blocks. It releases the GIL for each poll, but takes it back before a waiting thread wakes up, and
+each release restarts that thread's switch interval. A WAL sync on the disk thread then waits for tens of milliseconds.
+"""
+
+from __future__ import annotations
+
+from time import sleep
+from typing import Final
+
+# Long enough for another thread to wake up. Linux adds 50 us of timer slack.
+YIELD_SECONDS: Final = 10e-6
+
+
+def yield_to_threads() -> None:
+    """Call this when a connection has used all the time of its turn, and has more work."""
+    sleep(YIELD_SECONDS)
