@@ -58,7 +58,7 @@ class Services:
         if tracing is not None:
             api.interceptors.put_first(tracing.interceptor.wrap)
             api.dispatcher.on_proposal = tracing.interceptor.note_proposal
-        grpc = self._grpc = GrpcServer(api.methods, loop=loop, limits=_limits(config))
+        grpc = self._grpc = GrpcServer(api.methods, loop=loop, limits=_limits(config), log=server.log)
         self._leader_since = LeaderSince(server.raft)
         self._web: Web | None = None  # built when the first HTTP/1.1 request comes
         self._web_lock = asyncio.Lock()

@@ -119,6 +119,19 @@ def test_reads_and_writes_wait_behind_huge_lists(connection):
     assert all(call.result() > 60 * MIB for call in lists)
 
 
+def test_reads_and_writes_do_not_wait_behind_unread_watches(cluster):
+    credentials = grpc.ssl_channel_credentials(cluster.tls.authority.cert.read_bytes())
+    options = [*OPTIONS, ("grpc.http2.bdp_probe", 0)]  # or grpcio's windows grow, and the events wait at the client
+    with grpc.secure_channel(cluster.members[0].endpoint, credentials, options) as channel:
+        connection = Connection(channel)
+        watches = [connection.watch(iter([pb.WatchRequest(create_request={"key": b"unread"})])) for _ in range(40)]
+        assert all(next(watch).created for watch in watches)
+
+        for _ in range(3):
+            connection.put(pb.PutRequest(key=b"unread", value=bytes(MIB)), timeout=PATIENCE_SECONDS)
+            assert connection.range_size(pb.RangeRequest(key=b"unread"), timeout=PATIENCE_SECONDS) > MIB
+
+
 def test_all_writes_of_an_api_server_may_conflict_on_a_large_value(cluster, connection):
     connection.put(pb.PutRequest(key=b"contended", value=bytes(1_500_000)), timeout=PATIENCE_SECONDS)
     update = pb.TxnRequest(

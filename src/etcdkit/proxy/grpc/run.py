@@ -126,7 +126,7 @@ class GrpcProxy:
             LeaseProxy(forwarding, namespace, cache),
             registry,
         )
-        server = GrpcServer(methods, loop=self._loop, limits=settings.client_limits)
+        server = GrpcServer(methods, loop=self._loop, limits=settings.client_limits, log=self._log)
         self._stack.callback(server.close_gracefully)
         return server, ProxyMetrics(cache, watch)
 

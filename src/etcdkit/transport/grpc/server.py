@@ -18,12 +18,22 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, Stopped
+from etcdkit.base.log import log_warn
 from etcdkit.transport.grpc.compression import TooLarge, deflate, inflate
 from etcdkit.transport.grpc.refusals import refusal, too_large
-from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream, StreamMethod, UnaryMethod, monotonic
+from etcdkit.transport.http2._nghttp2 import (
+    UNREAD_REASON,
+    Endpoint,
+    Session,
+    Stream,
+    StreamMethod,
+    UnaryMethod,
+    monotonic,
+)
 
 if TYPE_CHECKING:
     import asyncio
+    import logging
     from collections.abc import Callable
 
 # etcd's --max-request-bytes, and the overhead that etcd allows for gRPC on top.
@@ -62,10 +72,12 @@ class GrpcServer:
         *,
         loop: asyncio.AbstractEventLoop,
         limits: ServerLimits | None = None,
+        log: logging.Logger | None = None,
     ) -> None:
         self.methods = methods
         self.limits = limits or ServerLimits()
         self._loop = loop
+        self._log = log
         self._services = {path[1:].rpartition(b"/")[0].decode() for path in methods}
         self.endpoint = Endpoint(
             loop,
@@ -174,3 +186,5 @@ class GrpcServer:
 
     def lost(self, session: Session, error: BaseException | None) -> None:
         """A connection was lost; its calls are told in this turn and the next ones."""
+        if self._log is not None and session.last_error == UNREAD_REASON:
+            log_warn(self._log, "closed a connection with too much unread data", remote_addr=session.peer)

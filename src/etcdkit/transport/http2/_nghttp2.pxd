@@ -148,6 +148,7 @@ cdef class Stream:
     cdef void wake(self)
     cdef object inflated(self, bytes message, bint compressed)
     cdef object deflated(self, object message)
+    cdef void count_queued(self, ssize_t change) noexcept
     cdef int queue_message(self, object message) except -1
     cdef void count_end(self, int code)
     cdef void settle(self)
@@ -185,6 +186,7 @@ cdef class Session:
     cdef bytes rest                        # the unparsed part of the last read; Invariant: not None => turn_is_over
     # Receive budget. Invariant: each is the sum of the like-named field over this session's streams.
     cdef readonly size_t held_bytes, pending_bytes, reserved_bytes, queued_bytes
+    cdef size_t queued_unary_bytes         # the part of queued_bytes that belongs to unary calls
     cdef size_t withheld                   # received, but not yet returned to the connection window
     cdef object reserve_queue              # OrderedDict of the streams that wait for Endpoint.reserve_bytes_max
     # Sending.

@@ -17,6 +17,7 @@ BAD_ENCODING: Final = 7
 EXPIRED: Final = 8
 # Stream.error if the connection was lost during the call.
 CONNECTION_LOST: Final = 0xFF
+UNREAD_REASON: Final[str]
 
 class Method:
     """Counters common to unary and streaming methods. `handler` may be replaced between two calls."""

@@ -20,7 +20,8 @@ limited by the stream windows and these counters:
             narrow, so the rest of their data waits at the client. A stream that still exceeds the limit is refused.
   pending   unary requests whose handler has not answered yet. Above the limit the connection window is withheld: no
             deadlock, since those answers do not depend on what the client sends next.
-  queued    answers waiting for the client's window or socket. Above the limit new requests wait before their handlers run.
+  queued    answers waiting for the client's window or socket. Above the limit streams pause. Unary requests wait before their
+            handlers run, but only if unary responses alone exceed it: a client may leave a stream unread for ever.
 
 Time is limited, too: one read is parsed for PARSE_SECONDS_MAX, and its calls are dispatched for TURN_SECONDS_MAX; the rest
 waits for the loop's next turn, and nothing more is read from that connection until then.
@@ -188,6 +189,8 @@ cdef Py_ssize_t PARSED_PIECE_BYTES = 16384
 cdef Py_ssize_t FULL_READ_BYTES = 128 * 1024
 # Deferred calls that are retried at once; the next ones follow when those are answered.
 cdef int RETRIED_AT_ONCE_MAX = 64
+# `last_error` of a connection that was closed because of its unread data.
+UNREAD_REASON = "the peer does not read what it asked for"
 # Calls of a lost connection that are freed in one turn.
 cdef Py_ssize_t FREED_AT_ONCE_MAX = 1024
 # The cost of a message that cannot be decompressed, in glitches: it may have taken milliseconds.

@@ -228,8 +228,7 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
         is_incomplete = not call.streaming and call.has_output()
         call.unprocessed = call.id > session.last_stream_id or (error == REFUSED_STREAM and is_incomplete)
     session.endpoint.forget_deadline(call)
-    session.queued_bytes -= call.queued_bytes
-    call.queued_bytes = 0
+    call.count_queued(-<ssize_t>call.queued_bytes)
     call.chunk = None
     call.chunks = None
     call.outbox = None

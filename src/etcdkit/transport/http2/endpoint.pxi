@@ -197,7 +197,7 @@ cdef class Endpoint:
             elif session.in_headers and now - session.headers_at > headers_seconds:
                 session.abort("a header block was not ended in time")
             elif session.queued_bytes > stall_bytes and now - session.last_progress > stall_seconds:
-                session.abort("the peer does not read what it asked for")
+                session.abort(UNREAD_REASON)
             elif session.closing_at and now - session.closing_at > headers_seconds:
                 session.abort("the peer does not let the connection end")
             elif session.ping_sent_at:

@@ -217,9 +217,9 @@ cdef class Session:
         if queued_before <= self.endpoint.queued_bytes_max:
             self.excess_bytes = 0
         elif self.excess_bytes <= EXCESS_BYTES_MAX or queued_before <= self.endpoint.queued_bytes_max + EXCESS_BYTES_MAX:
-            self.excess_bytes += min(self.queued_bytes - queued_before, COUNTED_ANSWER_BYTES_MAX)
+            self.excess_bytes += min(self.queued_unary_bytes - queued_before, COUNTED_ANSWER_BYTES_MAX)
         elif not self.closing and self.endpoint.server and shared_excess_bytes(self.endpoint) > SHARED_EXCESS_BYTES_MAX:
-            self.abort("the peer does not read what it asked for")
+            self.abort(UNREAD_REASON)
 
     # ---- sending
 
@@ -604,11 +604,11 @@ cdef class Session:
             self.end_turn()  # or the loop would read from the socket in this same turn
 
     cdef start_unary(self, Stream call):
-        """A complete request: call its handler, unless the call is over or the client has too much unread data."""
+        """A complete request: call its handler, unless the call is over or the client has too many unread responses."""
         if call.closed or call.answered:
             call.settle()
             return
-        if self.queued_bytes > self.endpoint.queued_bytes_max:
+        if self.queued_unary_bytes > self.endpoint.queued_bytes_max:
             # Every open call may wait. Only cancelled ones, which stay in the list, can fill it.
             if len(self.postponed) < <long>self.endpoint.streams_max:
                 self.postponed.append(call)
@@ -639,7 +639,7 @@ cdef class Session:
         cdef Stream call
         cdef Py_ssize_t looked_at = 0
         cdef int retried = 0
-        if self.dispatching or self.turn_is_over or 2 * self.queued_bytes > self.endpoint.queued_bytes_max:
+        if self.dispatching or self.turn_is_over or 2 * self.queued_unary_bytes > self.endpoint.queued_bytes_max:
             return
         for call in self.postponed:
             looked_at += 1
@@ -768,7 +768,7 @@ cdef class Session:
         """Check that the counters agree with the streams."""
         cdef PyObject *at = self.first_open
         cdef Stream call
-        cdef size_t held = 0, reserved = 0, queued = 0
+        cdef size_t held = 0, reserved = 0, queued = 0, queued_unary = 0
         cdef long count = 0
         while at != NULL:
             call = <Stream>at
@@ -776,9 +776,12 @@ cdef class Session:
             held += call.held
             reserved += call.reserved
             queued += call.queued_bytes
+            if not call.streaming:
+                queued_unary += call.queued_bytes
             count += 1
         for name, mine, theirs in (("held", self.held_bytes, held), ("reserved", self.reserved_bytes, reserved),
-                                   ("queued", self.queued_bytes, queued), ("open", self.open_streams, count)):
+                                   ("queued", self.queued_bytes, queued), ("open", self.open_streams, count),
+                                   ("queued unary", self.queued_unary_bytes, queued_unary)):
             if mine != theirs:
                 raise InvariantError(f"session counts {mine} {name}, its streams {theirs}")
 

@@ -372,7 +372,7 @@ cdef class Stream:
 
     cpdef respond(self, object message):
         """Answer a unary call: headers, one framed message (bytes, or a list of bytes), status OK."""
-        cdef size_t queued_before = self.session.queued_bytes
+        cdef size_t queued_before = self.session.queued_unary_bytes
         if self.closed:
             self.release_slot()
             self.settle()
@@ -397,9 +397,9 @@ cdef class Stream:
         self.session.mark_dirty()
 
     def defer(self):
-        """Call the handler again once the client has read more, if it has too much unread data now; return whether."""
+        """Call the handler again once the client has read more, if it has too many unread responses; return whether."""
         cdef Session session = self.session
-        if self.closed or self.answered or self.streaming or session.queued_bytes <= session.endpoint.queued_bytes_max:
+        if self.closed or self.answered or self.streaming or session.queued_unary_bytes <= session.endpoint.queued_bytes_max:
             return False
         self.release_slot()
         session.postponed.append(self)
@@ -476,6 +476,12 @@ cdef class Stream:
             self.release_slot()
         self.settle()
 
+    cdef void count_queued(self, ssize_t change) noexcept:
+        self.queued_bytes += change
+        self.session.queued_bytes += change
+        if not self.streaming:
+            self.session.queued_unary_bytes += change
+
     cdef int queue_message(self, object message) except -1:
         cdef size_t size = 0 if self.plain else 5
         if type(message) is bytes:
@@ -488,8 +494,7 @@ cdef class Stream:
         if self.method is not None:
             self.method.messages_sent += 1
             self.method.bytes_sent += size - 5
-        self.queued_bytes += size
-        self.session.queued_bytes += size
+        self.count_queued(size)
         if self.chunk is None and self.prefix_left == 0 and not self.outbox:
             return self.load_message(message)
         if self.outbox is None:
@@ -554,8 +559,7 @@ cdef class Stream:
                 self.load_message(self.outbox.popleft())
             else:
                 break
-        self.queued_bytes -= done
-        self.session.queued_bytes -= done
+        self.count_queued(-<ssize_t>done)
         return done
 
     cdef bint has_output(self):
