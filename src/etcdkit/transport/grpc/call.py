@@ -40,7 +40,7 @@ class Call(Protocol):
 
     @property
     def is_crowded(self) -> bool:
-        """True while more unsent data is queued on the connection than allowed: make no further answers for it now."""
+        """True while more unsent data is queued on the connection than allowed: its streams must pause."""
 
     def has_room(self, size: int) -> bool:
         """Return whether `size` bytes may be written; on a crowded connection usually not.
@@ -63,7 +63,7 @@ class Call(Protocol):
         """Return the common name of the client's verified TLS certificate, or None."""
 
     def defer(self) -> bool:
-        """Unary: defer the call if the client has too much unread data; the handler is called again later.
+        """Unary: defer the call if too many unary responses are unread; the handler is called again later.
 
         Returns whether the call was deferred. If not, the handler must answer as usual.
         """

@@ -28,7 +28,7 @@ cdef class Stream:
 
     @property
     def is_crowded(self):
-        """True while more unsent data is queued on the connection than allowed: make no further answers for it now."""
+        """True while more unsent data is queued on the connection than allowed: its streams must pause."""
         return self.session.queued_bytes > self.session.endpoint.queued_bytes_max
 
     cpdef bint has_room(self, size_t size):
