@@ -253,12 +253,20 @@ def test_a_restore_is_refused_alike_and_leaves_nothing(line: str, files: Path, t
 
 
 @pytest.mark.parametrize(
-    "line", ["defrag --data-dir=nonexistent", "snapshot restore short.db --data-dir=x --skip-hash-check"]
+    ("line", "panic"),
+    [
+        # Only the log line is certain. After it, two goroutines race to print different panics.
+        ("defrag --data-dir=nonexistent", b"\tpanic\tbackend/backend.go:182\tfailed to open database"),
+        ("snapshot restore short.db --data-dir=x --skip-hash-check", b"panic: failed to open database"),
+    ],
+    ids=["defrag", "restore"],
 )
-def test_where_the_real_one_panics_ours_says_why_with_the_same_code(line: str, files: Path, tmp_path: Path) -> None:
+def test_where_the_real_one_panics_ours_says_why_with_the_same_code(
+    line: str, panic: bytes, files: Path, tmp_path: Path
+) -> None:
     expected, actual = both(line, files, tmp_path)
     assert expected.seen[0] == actual.seen[0] == 2
-    assert b"panic: failed to open database" in expected.seen[2]
+    assert panic in expected.seen[2]
     assert b"Error: failed to open database: " in actual.seen[2]
 
 
