@@ -1,4 +1,4 @@
-"""Lets other threads run while a connection keeps the event loop busy.
+"""Lets other threads run while the event loop is busy.
 
 A busy loop never blocks. It releases the GIL for each poll, but takes it back before a waiting thread wakes up, and
 each release restarts that thread's switch interval. A WAL sync on the disk thread then waits for tens of milliseconds.
@@ -14,5 +14,5 @@ YIELD_SECONDS: Final = 10e-6
 
 
 def yield_to_threads() -> None:
-    """Call this when a connection has used all the time of its turn, and has more work."""
+    """Release the GIL for long enough that a waiting thread can take it."""
     sleep(YIELD_SECONDS)

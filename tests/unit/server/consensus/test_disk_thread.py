@@ -9,7 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdkit.server.consensus.disk_thread import DiskThread
+from etcdkit.server.consensus.disk_thread import YIELD_INTERVAL_SECONDS, DiskThread
+from etcdkit.transport import gil
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.event_loop import run, until
 
@@ -143,3 +144,46 @@ def test_a_loop_that_closed_meanwhile_does_not_hang_the_thread() -> None:
     run(scenario())
     gate.set()
     disks[0].close()
+
+
+@pytest.fixture
+def yields(monkeypatch):
+    recorded = []
+    monkeypatch.setattr(gil, "sleep", recorded.append)
+    return recorded
+
+
+def test_the_loop_yields_the_gil_until_the_last_job_ends(yields):
+    async def scenario():
+        gate = threading.Event()
+        with disk_thread() as disk:
+            await disk.run(lambda: None)
+            disk.submit(lambda: None, lambda error: yields.clear())
+            disk.submit(lambda: hold(gate), lambda error: None)
+            await until(lambda: len(yields) >= 5)
+            assert not disk.is_idle
+            gate.set()
+
+    run(scenario())
+
+
+def test_the_loop_does_not_yield_to_an_idle_thread(yields):
+    async def scenario():
+        with disk_thread() as disk:
+            await asyncio.gather(*(disk.run(lambda: None) for _ in range(100)))
+            yields.clear()
+            await asyncio.sleep(10 * YIELD_INTERVAL_SECONDS)
+            assert not yields
+
+    run(scenario())
+
+
+def test_a_closed_thread_leaves_no_timer_on_the_loop(yields):
+    async def scenario():
+        disk = DiskThread(asyncio.get_running_loop())
+        disk.close()
+        disk.submit(lambda: None, lambda error: None)
+        await asyncio.sleep(10 * YIELD_INTERVAL_SECONDS)
+        assert len(yields) <= 1
+
+    run(scenario())
