@@ -28,7 +28,6 @@ uvicorn's other protocol, on h11, is not used: its patterns take quadratic time 
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Callable
 from time import monotonic
 from typing import Any, Final, cast
@@ -40,6 +39,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
 from etcdkit.transport.gil import yield_to_threads
+from etcdkit.transport.http1.gathered import Gathered
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
 
@@ -55,10 +55,7 @@ PARSE_SECONDS_MAX: Final = 0.0005
 KEEP_ALIVE_SECONDS: Final = 300
 # How long a client that has shut down its sending side may wait for its response.
 HALF_CLOSED_SECONDS: Final = 1.0
-# Responses are gathered up to this size before they are written.
-GATHERED_BYTES_MAX: Final = 64 * 1024
 
-FIELD_NAME: Final = re.compile(rb"^[\w-]+:", re.MULTILINE)
 ANSWERS: Final = {
     400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
     408: b"HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
@@ -168,41 +165,6 @@ def _make_websocket(**settings: Any) -> asyncio.Protocol:
     from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
 
     return WebSocketsSansIOProtocol(**settings)
-
-
-class Gathered:
-    """A wrapper of the transport for responses: joins everything written in one turn of the loop into one write."""
-
-    def __init__(self, transport: asyncio.Transport, loop: asyncio.AbstractEventLoop) -> None:
-        self._transport = transport
-        self._loop = loop
-        self._pieces: list[bytes] = []
-        self._bytes = 0  # Length of `_pieces`. Invariant: below GATHERED_BYTES_MAX between calls.
-        self.is_head_next = False
-
-    def write(self, piece: bytes) -> None:
-        if not self._pieces:
-            self._loop.call_soon(self.flush)
-        if self.is_head_next:
-            self.is_head_next = False
-            piece = FIELD_NAME.sub(lambda name: name[0].title(), piece)
-        self._pieces.append(piece)
-        self._bytes += len(piece)
-        if self._bytes >= GATHERED_BYTES_MAX:
-            self.flush()
-
-    def flush(self) -> None:
-        """Write everything gathered so far. After the end of the connection it is dropped: uvloop would raise."""
-        pieces, self._pieces, self._bytes = self._pieces, [], 0
-        if pieces and not self._transport.is_closing():
-            self._transport.write(b"".join(pieces))
-
-    def close(self) -> None:
-        self.flush()
-        self._transport.close()
-
-    def is_closing(self) -> bool:
-        return self._transport.is_closing()
 
 
 class GuardedHttp(HttpToolsProtocol):
