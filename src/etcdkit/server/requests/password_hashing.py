@@ -1,7 +1,10 @@
 """Password hashing: computes and compares bcrypt hashes on threads, outside the event loop.
 
 A hash takes a tenth of a second of CPU time, by design. So a few threads compute them, and the number of waiting
-requests is limited: a client that requests tokens without end delays other password requests only.
+hashes is limited: a client that requests tokens without end delays other password requests only.
+
+Go's client logs in for each new stream, so hundreds of equal logins can arrive at once. They share the comparison that
+is in progress. Nothing is kept after it.
 
 The hashes are those of Go's bcrypt package: `$2a$`, for passwords of at most 72 bytes. A longer new password is
 refused; when a password is compared, further bytes are ignored.
@@ -14,7 +17,7 @@ import logging
 import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from etcdkit.base.errors import EtcdError, RequestTooManyRequests
 from etcdkit.base.log import log_warn
@@ -27,7 +30,7 @@ COST_DEFAULT: Final = 10
 COMPARED_COST_MAX: Final = 16
 PASSWORD_BYTES_MAX: Final = 72
 THREADS: Final = 2
-# Requests that wait for a hash: at a tenth of a second each, they take about as long as a request's timeout.
+# Hashes that wait for a thread: at a tenth of a second each, they take about as long as a request's timeout.
 WAITING_MAX: Final = 128
 # Version, cost, salt and hash. Stricter than the library, which also accepts other forms of a cost, such as +31.
 HASH: Final = re.compile(rb"\$2[abxy]\$([0-9]{2})\$[./A-Za-z0-9]{53}")
@@ -58,14 +61,16 @@ class PasswordHasher:
         self._cost = cost
         self._log = log
         self._pool: ThreadPoolExecutor | None = None
-        self._waiting = 0
+        self._waiting: set[asyncio.Future[Any]] = set()
+        self._comparisons: dict[tuple[bytes, bytes], asyncio.Future[bool]] = {}  # by password and hash
 
     async def hash(self, password: bytes) -> bytes:
         """Return the hash of a new password. Raise PasswordTooLong or RequestTooManyRequests."""
         if len(password) > PASSWORD_BYTES_MAX:
             raise PasswordTooLong
         cost = self._cost
-        return await self._run(lambda: _hash(password, cost))
+        self._check_room()
+        return await self._start(lambda: _hash(password, cost))
 
     async def matches(self, password: bytes, known: bytes) -> bool:
         """Compare a password with a hash. Raise RequestTooManyRequests."""
@@ -76,18 +81,25 @@ class PasswordHasher:
         if cost > max(COMPARED_COST_MAX, self._cost):
             log_warn(self._log, "refused a password: its stored hash costs too much to compare", bcrypt_cost=cost)
             return False
-        return await self._run(lambda: _matches(password, known))
+        # Also for a shared comparison: otherwise a full queue would tell a right guess from a wrong one at no cost.
+        self._check_room()
+        key = (password, known)
+        if key not in self._comparisons:
+            self._comparisons[key] = self._start(lambda: _matches(password, known))
+            self._comparisons[key].add_done_callback(lambda _: self._comparisons.pop(key))
+        return await asyncio.shield(self._comparisons[key])
 
-    async def _run(self, work: Callable[[], T]) -> T:
-        if self._waiting >= WAITING_MAX:
+    def _check_room(self) -> None:
+        if len(self._waiting) >= WAITING_MAX:
             raise RequestTooManyRequests
+
+    def _start(self, work: Callable[[], T]) -> asyncio.Future[T]:
         if self._pool is None:
             self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="passwords")
-        self._waiting += 1
-        try:
-            return await asyncio.get_running_loop().run_in_executor(self._pool, work)
-        finally:
-            self._waiting -= 1
+        future = asyncio.get_running_loop().run_in_executor(self._pool, work)
+        self._waiting.add(future)
+        future.add_done_callback(self._waiting.remove)
+        return future
 
     def close(self) -> None:
         """Cancel waiting requests. A hash that a thread computes now may take long, so this does not wait for it."""

@@ -106,3 +106,48 @@ def test_only_so_many_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     results = run(work)
     assert [type(result) for result in results[3:]] == [RequestTooManyRequests] * 2
     assert all(isinstance(result, bytes) for result in results[:3])
+
+
+def test_equal_logins_share_a_comparison_only_while_it_runs(monkeypatch):
+    compared = []
+    compare = module._matches
+
+    def record(password, known):
+        compared.append(password)
+        return compare(password, known)
+
+    monkeypatch.setattr(module, "_matches", record)
+
+    async def work(passwords):
+        known, other = await passwords.hash(b"right"), await passwords.hash(b"other")
+        logins = [(b"right", known), (b"wrong", known), (b"right", other)] * 500
+        assert await asyncio.gather(*(passwords.matches(*login) for login in logins)) == [True, False, False] * 500
+        assert len(compared) == 3
+
+        assert await passwords.matches(b"right", known)
+        assert len(compared) == 4
+
+    run(work)
+
+
+def test_a_cancelled_login_does_not_cancel_an_equal_one():
+    async def work(passwords):
+        known = await passwords.hash(b"right")
+        first, second = (asyncio.create_task(passwords.matches(b"right", known)) for _ in range(2))
+        await asyncio.sleep(0)
+        first.cancel()
+        assert await second
+
+    run(work)
+
+
+def test_a_full_queue_refuses_right_and_wrong_guesses_alike():
+    async def work(passwords):
+        known = await passwords.hash(b"0")
+        guesses = [b"%d" % number for number in range(module.WAITING_MAX)] + [b"0", b"wrong"]
+        return await asyncio.gather(*(passwords.matches(guess, known) for guess in guesses), return_exceptions=True)
+
+    *served, right, wrong = run(work)
+
+    assert served == [True] + [False] * (module.WAITING_MAX - 1)
+    assert isinstance(right, RequestTooManyRequests) and isinstance(wrong, RequestTooManyRequests)
