@@ -159,10 +159,13 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
 
 def _bind(handlers: Handlers) -> Methods:
     assert handlers.keys() == RPC_BY_NAME.keys(), "each method needs a handler and a row in the table"
-    return {
-        spec.path: UnaryMethod(handlers[name]) if spec.form == UNARY else StreamMethod(handlers[name])
-        for name, spec in RPC_BY_NAME.items()
-    }
+    methods: Methods = {}
+    for name, spec in RPC_BY_NAME.items():
+        if spec.form == UNARY:
+            methods[spec.path] = UnaryMethod(handlers[name], is_urgent=spec.is_urgent)
+        else:
+            methods[spec.path] = StreamMethod(handlers[name])
+    return methods
 
 
 def _make_gateway(methods: Methods, traffic: TrafficInterceptor) -> LocalMethods:

@@ -60,6 +60,11 @@ class RpcSpec(NamedTuple):
     def path(self) -> bytes:
         return f"/{_PACKAGES.get(self.service, 'etcdserverpb')}.{self.name}".encode()
 
+    @property
+    def is_urgent(self) -> bool:
+        """Whether it must not wait for unread responses. Go's client logs in before it opens a keep-alive stream."""
+        return self.name == "Auth/Authenticate"
+
     def get_descriptor(self) -> MethodDescriptor:
         """Return the method as its .proto file has it. Those of Health are in none."""
         # Imported here, because clients need only some of these.

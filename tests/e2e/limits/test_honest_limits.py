@@ -14,11 +14,14 @@ from contextlib import ExitStack, closing
 
 import grpc
 import pytest
+from h2.connection import H2Connection
+from h2.events import ResponseReceived
 
 from etcdkit.pb import rpc_pb2 as pb
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
+from tests.unit.transport import wire
 
 OPEN_CALLS_MAX = 16_384
 MIB = 1 << 20
@@ -130,6 +133,35 @@ def test_reads_and_writes_do_not_wait_behind_unread_watches(cluster):
         for _ in range(3):
             connection.put(pb.PutRequest(key=b"unread", value=bytes(MIB)), timeout=PATIENCE_SECONDS)
             assert connection.range_size(pb.RangeRequest(key=b"unread"), timeout=PATIENCE_SECONDS) > MIB
+
+
+def test_a_login_does_not_wait_behind_an_unread_list(cluster, connection):
+    """h2 returns no stream window by itself, so the list stays at the member, as it does on a slow link."""
+    for number in range(20):
+        connection.put(pb.PutRequest(key=b"slow/%d" % number, value=bytes(MIB)), timeout=PATIENCE_SECONDS)
+    context, address = cluster.tls.context(), ("127.0.0.1", cluster.members[0].running.port)
+    context.set_alpn_protocols(["h2"])
+    client = H2Connection()
+    client.initiate_connection()
+
+    def response_headers(path, request):
+        stream_id = client.get_next_available_stream_id()
+        fields = [(":method", "POST"), (":scheme", "https"), (":authority", "member"), (":path", path)]
+        client.send_headers(stream_id, [*fields, ("content-type", "application/grpc")])
+        client.send_data(stream_id, wire.message(request.SerializeToString()), end_stream=True)
+        link.sendall(client.data_to_send())
+        while received := link.recv(MIB):
+            for event in client.receive_data(received):
+                if isinstance(event, ResponseReceived):
+                    return dict(event.headers)
+        pytest.fail("the member closed the connection")
+
+    with context.wrap_socket(socket.create_connection(address, PATIENCE_SECONDS), server_hostname=address[0]) as link:
+        listed = response_headers(b"/etcdserverpb.KV/Range", pb.RangeRequest(key=b"slow/", range_end=b"slow0"))
+        login = response_headers(b"/etcdserverpb.Auth/Authenticate", pb.AuthenticateRequest(name=b"root"))
+
+    assert b"grpc-status" not in listed
+    assert login[b"grpc-message"] == b"etcdserver: authentication is not enabled"
 
 
 def test_all_writes_of_an_api_server_may_conflict_on_a_large_value(cluster, connection):

@@ -19,13 +19,13 @@ class Forwarding:
         self._members = members
         self._tasks = tasks
 
-    def unary(self, *, is_repeatable: bool) -> UnaryMethod:
+    def unary(self, *, is_repeatable: bool, is_urgent: bool = False) -> UnaryMethod:
         async def ask(call: Call) -> bytes:
             return await self.ask(call, call.message, is_repeatable=is_repeatable)
 
-        return self.answering(ask)
+        return self.answering(ask, is_urgent=is_urgent)
 
-    def answering(self, work: Callable[[Call], Awaitable[bytes]]) -> UnaryMethod:
+    def answering(self, work: Callable[[Call], Awaitable[bytes]], *, is_urgent: bool = False) -> UnaryMethod:
         """Return a method that answers with what `work` returns, or with the EtcdError that it raises."""
 
         async def respond(call: Call) -> None:
@@ -34,7 +34,7 @@ class Forwarding:
         def handle(call: Call) -> None:
             self._tasks.start_request(respond(call), lambda error: call.fail(error.code, error.text))
 
-        return UnaryMethod(handle)
+        return UnaryMethod(handle, is_urgent=is_urgent)
 
     def stream(self) -> StreamMethod:
         return StreamMethod(lambda call: StreamedCall(call, self._members, self._tasks))

@@ -46,4 +46,6 @@ def build_methods(
 
 def _forward(forwarding: Forwarding, spec: RpcSpec) -> UnaryMethod | StreamMethod:
     """Forward it unchanged. Reads are repeated if the answer was interrupted, changes are not."""
-    return forwarding.unary(is_repeatable=spec.effect == READ) if spec.form == UNARY else forwarding.stream()
+    if spec.form == UNARY:
+        return forwarding.unary(is_repeatable=spec.effect == READ, is_urgent=spec.is_urgent)
+    return forwarding.stream()

@@ -9,6 +9,7 @@ from etcdkit.transport.http2.nghttp2 cimport nghttp2_nv, nghttp2_session
 cdef class Method:
     cdef public object handler             # handle(call) or open(call); may be replaced between two calls
     cdef bint streaming
+    cdef bint is_urgent                    # its responses are small, and it does not wait for unread ones
     cdef public uint64_t started, messages_received, messages_sent, bytes_received, bytes_sent
     cdef uint64_t codes[18]                # calls ended by gRPC code; 17 = any other number
     cdef readonly dict client_versions     # calls begun, by the API version that the client sent; None: it sent none

@@ -45,8 +45,9 @@ cdef class Method:
 cdef class UnaryMethod(Method):
     """One request message, one answer. `handle(call)` answers now or later with respond() or fail()."""
 
-    def __init__(self, handle):
+    def __init__(self, handle, *, bint is_urgent=False):
         self.handler = handle
+        self.is_urgent = is_urgent
 
 
 cdef class StreamMethod(Method):

@@ -608,7 +608,7 @@ cdef class Session:
         if call.closed or call.answered:
             call.settle()
             return
-        if self.queued_unary_bytes > self.endpoint.queued_bytes_max:
+        if self.queued_unary_bytes > self.endpoint.queued_bytes_max and not call.method.is_urgent:
             # Every open call may wait. Only cancelled ones, which stay in the list, can fill it.
             if len(self.postponed) < <long>self.endpoint.streams_max:
                 self.postponed.append(call)
