@@ -6,6 +6,8 @@ import json
 import re
 import shutil
 import subprocess
+import urllib.error
+import urllib.parse
 import urllib.request
 from pathlib import Path
 from typing import Final
@@ -81,6 +83,23 @@ def test_v2_keys_of_a_running_member_are_copied_with_their_indexes(binary: Path 
     with start_reference_etcd(tmp_path, name="copy", binary=binary, flags=(V2, "--force-new-cluster")) as server:
         assert call(server, "GET", "?recursive=true&sorted=true") == before
         assert call(server, "POST", "queue?value=job")["key"] > jobs[1]
+
+
+def test_a_backup_logs_every_byte_of_an_ignored_entry_alike(tmp_path):
+    """Request IDs contain arbitrary bytes. A failed v2 write to this key is logged like a member's attributes."""
+    with start_reference_etcd(tmp_path, name="data", flags=(V2,)) as server:
+        url = f"{server.client_url}/v2/keys/0/members/1/attributes"
+        form = urllib.parse.urlencode({"prevValue": bytes(range(256))}).encode()
+        with pytest.raises(urllib.error.HTTPError, match="404") as refused:
+            urllib.request.urlopen(urllib.request.Request(url, data=form, method="PUT"))
+        refused.value.close()
+    words = ["backup", "--data-dir=data.etcd"]
+
+    expected = run(reference_binary("etcdutl"), *words, "--backup-dir=theirs.etcd", folder=tmp_path)
+    actual = run(ours_binary("etcdutl"), *words, "--backup-dir=ours.etcd", folder=tmp_path)
+
+    assert "%&'()" in expected[2]
+    assert actual == expected
 
 
 def test_flags_and_missing_folders_are_refused_with_the_same_code(tmp_path: Path) -> None:

@@ -137,7 +137,12 @@ def _field(field: Any, value: Any) -> str:
 
 def _quoted(value: bytes | str) -> str:
     data = value.encode() if isinstance(value, str) else value
-    return '"' + "".join(map(_ESCAPED.__getitem__, data[: TEXT_CHARACTERS_MAX + 1])) + '"'
+    return quote_bytes(data[: TEXT_CHARACTERS_MAX + 1])
+
+
+def quote_bytes(data: bytes) -> str:
+    """Quote as Go's protobuf does. Python's would also escape apostrophes."""
+    return '"' + "".join(map(_ESCAPED.__getitem__, data)) + '"'
 
 
 def _text(value: bytes | str) -> str:

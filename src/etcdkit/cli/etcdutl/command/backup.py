@@ -13,14 +13,13 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from typing import Final
 
-from google.protobuf.text_encoding import CEscape
-
 from etcdkit.admin.errors import file_errors
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
 from etcdkit.cli.etcdctl2.backup import IgnoredEntry, copy_member, make_empty_folder
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.state.request.redacted_text import quote_bytes
 
 # The lines of the source at which etcd writes these messages.
 CALLERS: Final = {
@@ -49,8 +48,8 @@ def _log_ignored(ignored: IgnoredEntry) -> None:
     fields = None
     if ignored.path:
         entry = ignored.entry
-        data = CEscape(entry.data, as_utf8=False)
-        fields = {"entry": f'Term:{entry.term} Index:{entry.index} Data:"{data}" ', "v2Req.Path": ignored.path}
+        data = quote_bytes(entry.data)
+        fields = {"entry": f"Term:{entry.term} Index:{entry.index} Data:{data} ", "v2Req.Path": ignored.path}
     _log(ignored.reason, f"etcdutl/backup_command.go:{CALLERS.get(ignored.reason, 0)}", fields)
 
 
