@@ -14,8 +14,8 @@ Rules
     has the place (upstream issue 11456: a waiter whose lease has expired must not get the lock).
   * If a call stops waiting, its key is deleted. If that fails, the key ends with its lease.
   * That deletion can be applied at any later time, when another call with the same lease has adopted the key and holds
-    the lock. So the call that created a key deletes it only if it is unchanged, and a call that adopts an unchanged key
-    rewrites it. A call that adopted a key deletes it only behind an earlier key, where it holds no lock.
+    the lock. Behind an earlier key it holds no lock, so any call deletes it there. The first key is deleted only by the
+    call that created it, and only if it is unchanged. A call that adopts an unchanged key therefore rewrites it.
 
 Upstream: clientv3/concurrency. Details that the source leaves open are those of a running 3.5.1.
 """
@@ -141,13 +141,13 @@ class Queue:
     async def abandon(self, place: Place) -> None:
         """Delete the key of a call that stops waiting, unless another call may hold the lock with it."""
         deletion = rpc.DeleteRangeRequest(key=place.key)
-        if place.is_adopted:
-            is_first = compare("create", self.prefix, ">", place.revision - 1)
-            is_first.range_end = range_request(self.prefix, prefix=True).range_end
-            created_then = compare("create", place.key, "=", place.revision)
-            request = txn_request([created_then], [txn_request([is_first], [], [deletion])])
-        else:
-            request = txn_request([compare("mod", place.key, "=", place.revision)], [deletion])
+        is_first = compare("create", self.prefix, ">", place.revision - 1)
+        is_first.range_end = range_request(self.prefix, prefix=True).range_end
+        created_then = compare("create", place.key, "=", place.revision)
+        request = txn_request([created_then], [txn_request([is_first], [], [deletion])])
+        if not place.is_adopted:
+            is_unchanged = compare("mod", place.key, "=", place.revision)
+            request = txn_request([is_unchanged], [deletion], [request])
         with suppress(EtcdError):
             await self.txn(request)
 

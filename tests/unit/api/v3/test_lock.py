@@ -95,3 +95,27 @@ def test_late_clean_ups_delete_the_key_unless_it_holds_the_lock(tmp_path, enter,
             assert rpc_pb2.RangeResponse.FromString(found).count == is_held
 
     run(scenario())
+
+
+@pytest.mark.parametrize("enter", [lock, campaign])
+@pytest.mark.parametrize("value", [b"my name", None], ids=["by the client", "by a repeated call"])
+def test_a_cancelled_waiter_deletes_its_rewritten_key(tmp_path, enter, value):
+    async def scenario():
+        async with running_server(tmp_path) as (server, api):
+            await lease_call(api, b"LeaseGrant", rpc_pb2.LeaseGrantRequest(ID=2, TTL=3600))
+            holder = await lock(api, 0)
+            waiting = asyncio.ensure_future(enter(api, 2))
+            await until(lambda: server.watches.watcher_count == 1)
+            rewrite = rpc_pb2.PutRequest(key=b"l/2", value=value, ignore_value=value is None, lease=2)
+            await api.local.unary(b"/etcdserverpb.KV/Put", rewrite.SerializeToString(), FakeCall())
+            txn, clean_ups = api.methods[b"/etcdserverpb.KV/Txn"], []
+            handle, txn.handler = txn.handler, clean_ups.append
+            waiting.cancel()
+            await until(lambda: clean_ups)
+            handle(clean_ups[0])
+            await clean_ups[0].answer
+            request = rpc_pb2.RangeRequest(key=b"l/", range_end=b"l0").SerializeToString()
+            found = await api.local.unary(b"/etcdserverpb.KV/Range", request, FakeCall())
+            assert [kv.key for kv in rpc_pb2.RangeResponse.FromString(found).kvs] == [holder.key]
+
+    run(scenario())
