@@ -276,12 +276,16 @@ def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     return entry
 
 
+def pack(folder: Path, name: str) -> None:
+    with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz", preset=2) as archive:
+        archive.add(folder, ".", filter=without_owner)
+
+
 def main(name: str, programs: Path) -> None:
     with tempfile.TemporaryDirectory() as logs, tempfile.TemporaryDirectory() as folder:
         out = Path(folder)
         (out / "expected.json").write_text(json.dumps(write_data(programs, Path(logs), out)))
-        with tarfile.open(FOLDER / f"{name}.tar.xz", "w:xz", preset=2) as archive:
-            archive.add(out, ".", filter=without_owner)
+        pack(out, name)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,34 @@
+"""A member acts on each kind of `self-repair.json` that a release has left."""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from etcdkit.base.errors import EtcdError
+from tests.e2e.repairs import count_repairs
+from tests.ours import ours_binary
+from tests.patience import wait_until
+from tests.released.repair_records import CALLS
+from tests.released.stored_data import auto_joined, connect, read_cluster_state
+from tests.released.test_stored_data import unpack
+
+
+@pytest.mark.parametrize("kind", CALLS)
+def test_the_member_serves_after_one_repair(tmp_path, kind):
+    unpack("etcdkit-0.5.0-repairs", tmp_path)
+    expected = json.loads((tmp_path / "expected.json").read_text())
+    files = tmp_path / "m3.etcd/member"
+    shutil.copy(tmp_path / kind / "self-repair.json", files)
+    os.utime(files / "snap/db", ns=(expected["mtime"], expected["mtime"]))  # the archive rounds it
+
+    with auto_joined(ours_binary("etcd"), tmp_path, tmp_path) as members:
+        member = members[2]
+        assert wait_until(lambda: read_cluster_state(member), ignoring=EtcdError) == expected["state"]
+        assert count_repairs(member) == 1
+        with connect(member) as client:
+            has_new_id = client.maintenance.status().header.member_id != expected["id"]
+        assert has_new_id == (kind in ("lost", "replaced"))
+        if kind in ("unchecked", "corrupt", "differs"):
+            member.wait_logged("the peers confirm the new store")
