@@ -12,9 +12,11 @@ from etcdkit.base.log import Duration, log_info
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.state.mvcc.store import Store
+from etcdkit.storage.backend.bucket_store import ServerBackend
 
 # The pause after a slice that deleted nothing: other requests get half of the time.
 WALK_PAUSE_SECONDS: Final = 0.001
+BUSY_POLL_SECONDS: Final = 0.01
 
 
 class CompactionRunner:
@@ -25,6 +27,7 @@ class CompactionRunner:
         *,
         loop: asyncio.AbstractEventLoop,
         store: Store,
+        backend: ServerBackend,
         batch: int,
         pause_seconds: float,
         metrics: MetricsSource,
@@ -35,6 +38,7 @@ class CompactionRunner:
     ) -> None:
         self._loop = loop
         self._store = store
+        self._backend = backend
         self._batch = batch
         self._pause_seconds = pause_seconds
         self._metrics = metrics
@@ -68,6 +72,10 @@ class CompactionRunner:
             future.cancel()
 
     def _step(self) -> None:
+        if self._store.compaction.is_deleting and self._backend.is_disk_busy():
+            # During a defragmentation, each deletion takes a new page in the store and another in the copy.
+            self._timer = self._loop.call_later(BUSY_POLL_SECONDS, self._step)
+            return
         began = self._loop.time()
         try:
             is_done = self._store.compact_step(self._batch)

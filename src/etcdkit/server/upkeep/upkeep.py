@@ -57,6 +57,7 @@ class Upkeep:
         self.compactions = CompactionRunner(
             loop=loop,
             store=state.store,
+            backend=backend,
             batch=settings.compaction_batch,
             pause_seconds=settings.compaction_pause_seconds,
             metrics=metrics,

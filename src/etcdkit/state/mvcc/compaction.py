@@ -71,6 +71,11 @@ class Compaction:
         self._next_key = b""
         self.is_running = self.is_walking = True
 
+    @property
+    def is_deleting(self) -> bool:
+        """Whether the next step changes the backend."""
+        return self.is_running and not self.is_walking and not self.hashes.are_due
+
     def step(self, batch: int) -> bool:
         """Check up to `batch` keys, or delete `batch` records. Return whether nothing is left to do."""
         if not self.is_running:

@@ -28,6 +28,7 @@ class Fixture:
         self.runner = CompactionRunner(
             loop=asyncio.get_running_loop(),
             store=store,
+            backend=store.backend,
             batch=2,
             pause_seconds=0.0,
             metrics=self.metrics,
