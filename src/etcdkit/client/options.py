@@ -6,6 +6,7 @@ import os
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from etcdkit.base.go_text import TRUE_TEXTS
@@ -29,6 +30,12 @@ PING_SECONDS: Final = 10.0
 PING_ANSWER_SECONDS: Final = 5.0
 # A call that may be repeated goes to a second member after so long, however long its timeout is.
 PATIENCE_SECONDS: Final = 1.5
+
+
+class Default(Enum):
+    """Stands for an argument that was left out, where None has a meaning."""
+
+    AUTO = "auto"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,7 +91,7 @@ def make_options(
     ssl_context: ssl.SSLContext | None = None,
     discovery_srv: str = "",
     discovery_srv_name: str = "",
-    insecure_discovery: bool = True,
+    insecure_discovery: bool | Default = Default.AUTO,
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
     """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
@@ -93,7 +100,11 @@ def make_options(
     if ssl_context is not None and (ca or cert or key or key_password):
         raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
     if discovery_srv:
-        endpoints = _discover(discovery_srv, discovery_srv_name, endpoints, timeout, is_insecure=insecure_discovery)
+        expects_tls = insecure_discovery is Default.AUTO and bool(ca or cert or ssl_context)
+        refusal = "" if insecure_discovery else "insecure_discovery is False"
+        if expects_tls and _credentials(user, password)[1]:
+            refusal = "the password would be sent unencrypted; insecure_discovery=True allows that"
+        endpoints = _discover(discovery_srv, discovery_srv_name, endpoints, timeout, refusal, warns=expects_tls)
     elif discovery_srv_name:
         raise ValueError("discovery_srv_name needs discovery_srv")
     server_name = "" if insecure_discovery else discovery_srv
@@ -143,20 +154,32 @@ def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
 
 
 def _discover(
-    domain: str, service_name: str, fallback: str | Sequence[str] | None, timeout: float | None, *, is_insecure: bool
+    domain: str,
+    service_name: str,
+    fallback: str | Sequence[str] | None,
+    timeout: float | None,
+    refusal: str,
+    *,
+    warns: bool,
 ) -> str | Sequence[str]:
-    """Return the endpoints that DNS lists; as in etcdctl, `fallback` if all of them are ignored. Raise NotSent."""
+    """Return the endpoints that DNS lists; as in etcdctl, `fallback` if all of them are ignored. Raise NotSent.
+
+    `refusal`: why endpoints without TLS are ignored, if they are. `warns`: the caller does not expect such endpoints.
+    """
     from etcdkit.client.discovery import find_urls  # it loads asyncio
     from etcdkit.transport.srv import LookupFailed
 
     try:
-        found = find_urls(domain, service_name, is_insecure=is_insecure, warn=logger().warning, timeout=timeout)
+        found = find_urls(domain, service_name, is_insecure=not refusal, warn=logger().warning, timeout=timeout)
     except ModuleNotFoundError as error:
         raise ImportError("discovery_srv needs the library dnspython: pip install dnspython") from error
     except LookupFailed as error:
         raise NotSent(str(error)) from None
     if not (endpoints := found or fallback):
-        raise NotSent(f"the SRV records of {domain} list no endpoint with TLS, and insecure_discovery is False")
+        raise NotSent(f"the SRV records of {domain} list no endpoint with TLS, and {refusal}")
+    if warns and (plain := [url for url in found if url.startswith("http://")]):
+        advice = "pass insecure_discovery=False to ignore them, or True to accept them"
+        warnings.warn(f"DNS lists endpoints that are used without TLS ({', '.join(plain)}): {advice}", stacklevel=4)
     return endpoints
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import ssl
 import sys
 import threading
 
@@ -58,6 +59,23 @@ def test_without_a_usable_record_only_given_endpoints_are_used(records, caplog):
         discover(**secure)
     with pytest.raises(NotSent, match="_etcd-client._tcp.x.test: no such host"):
         discover()
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize("login", [{"user": "app", "password": "secret"}, {"user": "app:secret"}])
+def test_a_password_with_tls_settings_needs_consent_for_plain_records(records, login):
+    def schemes(**settings):
+        return {url.partition(":")[0] for url in discover(discovery_srv_name="app", **settings).options.endpoints}
+
+    tls = {"ssl_context": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}
+    with pytest.raises(NotSent, match="password would be sent unencrypted; insecure_discovery=True"):
+        schemes(**login, **tls)
+    records["_etcd-client-ssl-app._tcp.x.test SRV"] = ["0 0 3 c.x.test."]
+    assert schemes(**login, **tls) == schemes(**tls, insecure_discovery=None) == {"https"}
+    assert schemes(**login, **tls, insecure_discovery=True) == schemes(**login) == {"https", "http"}
+    with pytest.warns(UserWarning, match="without TLS .http://a.x.test:1") as caught:
+        assert schemes(**tls) == {"https", "http"}
+    assert caught[0].filename == __file__
 
 
 def test_secure_discovery_needs_a_certificate_for_the_domain(records):

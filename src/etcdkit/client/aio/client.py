@@ -35,7 +35,7 @@ from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, make_options
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -70,7 +70,7 @@ class AsyncClient:
         timeout: float | None = TIMEOUT_SECONDS_DEFAULT,
         discovery_srv: str = "",
         discovery_srv_name: str = "",
-        insecure_discovery: bool = True,
+        insecure_discovery: bool | Default = Default.AUTO,
     ) -> None:
         """`endpoints`: `host:port`, several with commas or as a sequence. Without them etcdctl's variables are read
         (ETCDCTL_ENDPOINTS, ETCDCTL_USER, ETCDCTL_CACERT ...), and 127.0.0.1:2379 is the default.
@@ -82,7 +82,8 @@ class AsyncClient:
         repetitions; None: no limit. A call's own `timeout=` replaces it.
 
         `discovery_srv`, `discovery_srv_name`, `insecure_discovery`: as etcdctl's flags. The domain's SRV records are
-        read once, now. That blocks for at most `timeout`, and raises NotSent if it fails.
+        read once, now. That blocks for at most `timeout`, and raises NotSent if it fails. With a password and TLS
+        settings, records without TLS are used only with `insecure_discovery=True`.
         """
         options = make_options(
             endpoints,
