@@ -18,6 +18,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from etcdkit.base.go_text import quote
+from etcdkit.base.timeouts import system_timeout
 from etcdkit.base.urls import Url, join_host_port, split_host_port
 from etcdkit.transport.dial.lookup import find_places
 from etcdkit.transport.dial.reasons import dial_text, handshake_reason, is_from_openssl
@@ -89,7 +90,7 @@ def _left(instant: float) -> float | None:
     seconds = instant - monotonic()
     if seconds <= 0:
         raise TimeoutError
-    return seconds
+    return system_timeout(seconds)
 
 
 def _connect(url: Url, limits: Limits) -> socket.socket:

@@ -264,6 +264,10 @@ class AsyncCaller:
     def _note_stream_failure(self, stream: ClientStream | None, error: EtcdError) -> None:
         if stream is not None:
             connection, token = self._streams[stream]
+            # async only
+            if classify(error) in MEMBER_FAULTS:
+                connection.note_stream_fault(stream.channel)
+            # end
             self.note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
 

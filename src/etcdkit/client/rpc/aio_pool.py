@@ -26,6 +26,12 @@ from etcdkit.transport.grpc.client_call import never_sent
 SHARED_STREAMS_MAX: Final = 32
 SHARED_FRACTION: Final = 0.5
 OVERFLOW_STREAMS_MAX: Final = 1000
+# While overflow channels fail, it takes this share. The rest stays free for unary calls.
+FALLBACK_FRACTION: Final = 0.9
+# A stream that has this fallback waits so long for a new overflow channel.
+OVERFLOW_DIAL_SECONDS: Final = 1.0
+# Longer than pings need to find a silent connection.
+OVERFLOW_AVOID_SECONDS: Final = 30.0
 
 
 class Closable(Protocol):
@@ -35,7 +41,7 @@ class Closable(Protocol):
 class AsyncConnection:
     """One endpoint and its channel, with overflow channels for streams. `place`: its index in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel", "_new_channel", "_overflow", "_dials")
+    __slots__ = ("place", "endpoint", "channel", "_new_channel", "_overflow", "_dials", "_avoided_until")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
@@ -52,6 +58,7 @@ class AsyncConnection:
         self.channel = self._new_channel()
         self._overflow: list[Channel] = []
         self._dials: dict[Channel, asyncio.Task[BaseException | None]] = {}
+        self._avoided_until = 0.0  # until then, overflow channels are the last choice
 
     async def wait_stream_channel(self, until: float) -> Channel:
         """Return a connected channel with room for a stream, which must start at once. Raise EtcdError."""
@@ -59,16 +66,17 @@ class AsyncConnection:
             raise never_sent()
         if self.channel.has_room(SHARED_STREAMS_MAX, SHARED_FRACTION):
             return self.channel
-        at = 0
-        while True:
-            if at == len(self._overflow):
-                self._overflow.append(self._new_channel())
-            channel = self._overflow[at]
-            if not channel.is_connected:
-                await self._wait_connected(channel, until)
-            if channel.has_room(OVERFLOW_STREAMS_MAX):
-                return channel
-            at += 1
+        now = time.monotonic()
+        if self._can_fall_back() and now >= self._avoided_until:
+            try:
+                return await self._wait_overflow(now + min(OVERFLOW_DIAL_SECONDS, (until - now) / 2))
+            except EtcdError:
+                self._avoided_until = time.monotonic() + OVERFLOW_AVOID_SECONDS
+        return self.channel if self._can_fall_back() else await self._wait_overflow(until)
+
+    def note_stream_fault(self, channel: Channel) -> None:
+        """Avoid the overflow channels if one has failed, unless the first channel is no better."""
+        self._avoided_until = 0.0 if channel is self.channel else time.monotonic() + OVERFLOW_AVOID_SECONDS
 
     def close(self) -> None:
         for dial in self._dials.values():
@@ -86,6 +94,8 @@ class AsyncConnection:
 
     async def connect(self) -> None:
         """Connect unless connected; raises EtcdError with the text of Go's dialer."""
+        if not self.channel.is_connected:
+            self._avoided_until = 0.0
         try:
             await self.channel.connect()
         except EtcdError as error:
@@ -93,6 +103,19 @@ class AsyncConnection:
 
     def dial_error(self, cause: BaseException | None) -> EtcdError:
         return errors.dial_error(self.endpoint.shown, self.endpoint.network, cause)
+
+    def _can_fall_back(self) -> bool:
+        return self.channel.is_connected and self.channel.has_room(inf, FALLBACK_FRACTION)
+
+    async def _wait_overflow(self, until: float) -> Channel:
+        while self.channel.is_connected:
+            for channel in self._overflow:
+                if channel.is_connected and channel.has_room(OVERFLOW_STREAMS_MAX):
+                    return channel
+            if all(channel.is_connected for channel in self._overflow):
+                self._overflow.append(self._new_channel())
+            await self._wait_connected(next(each for each in self._overflow if not each.is_connected), until)
+        raise never_sent()
 
     async def _wait_connected(self, channel: Channel, until: float) -> None:
         """The attempt outlasts a caller that fails over, so that a slow handshake completes, too."""

@@ -154,10 +154,9 @@ class AsyncWatchStream(ABC):
         if self.state.phase is Phase.PROBING:
             await stream.write(PROGRESS_REQUEST)
         elif self.state.phase is Phase.CHECKING:
-            channel = self._client.connection_of(stream).channel
-            if not channel.is_connected:  # dialling here would ignore the timeout of the read
+            if not stream.channel.is_connected:  # dialling here would ignore the timeout of the read
                 raise never_sent()
-            self._check = await channel.begin(HEALTH_PATH, b"", monotonic() + HEALTH_SECONDS_MAX, ())
+            self._check = await stream.channel.begin(HEALTH_PATH, b"", monotonic() + HEALTH_SECONDS_MAX, ())
 
     async def _verify(self, end: float) -> None:
         request = range_request(self.state.key or ZERO_BYTE, count_only=True)

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from time import monotonic
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.client.core.failure import Failure, classify
 from etcdkit.client.core.watch import Update
 from etcdkit.client.deadlines import seconds_until
@@ -65,7 +66,7 @@ class OwnWatcher(Watcher):
             threading.Thread(target=self._open_in_background, args=(self._opening,), name="watch", daemon=True).start()
         if self._opening is None:
             return super()._open(deadline, is_start=is_start)
-        if not self._opening.is_over.wait(seconds_until(deadline)):
+        if not self._opening.is_over.wait(system_timeout(seconds_until(deadline))):
             raise TimeoutError("the watch is not connected yet")
         outcome, self._opening = self._opening.outcome, None
         if isinstance(outcome, Exception):
@@ -87,7 +88,7 @@ class OwnWatcher(Watcher):
     def _own_turn(self, timeout: float | None) -> Iterator[None]:
         if self._pid != os.getpid():
             raise EtcdError("the watch belongs to the parent process: make a new one with client.watch()")
-        if not self._turn.acquire(timeout=-1 if timeout is None else timeout):
+        if not self._turn.acquire(timeout=-1 if timeout is None else min(timeout, WAIT_SECONDS_MAX)):
             raise TimeoutError("another thread reads the watch")
         try:
             yield

@@ -35,9 +35,9 @@ class Renewal:
         deadline = self._client.deadline(seconds)
         endpoints = len(self._client.endpoints)
         left = self._left_seconds if deadline is None else deadline - monotonic()
-        patience = max(left / endpoints, PATIENCE_SECONDS_MIN) if endpoints > 1 else inf
+        patience = max(left / max(endpoints, 2), PATIENCE_SECONDS_MIN)
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
-        limit = self._client.patience_seconds if endpoints > 1 else inf
+        limit = self._client.patience_seconds
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
         while True:
             try:
@@ -72,6 +72,8 @@ class Renewal:
         if self._stream is None:
             self._stream = self._client.open_stream(method.LEASE_KEEP_ALIVE_PATH, deadline, renews_token=False)
         stream = self._stream
+        if len(self._client.endpoints) == 1 and stream.channel is self._client.connection_of(stream).channel:
+            patience = inf  # there is no better way to the cluster
         stream.write(self._request)
         seconds = patience if deadline is None else min(patience, max(deadline - monotonic(), 0.0))
         try:

@@ -17,6 +17,7 @@ from typing import Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.base.timeouts import system_timeout
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.own_watch import OwnWatcher
@@ -113,7 +114,7 @@ class Flag(threading.Event):
         deadline = inf if timeout is None else monotonic() + timeout
         while not self.is_set() and monotonic() < deadline:
             left = min(deadline, self.expires_at) - monotonic()
-            super().wait(None if left == inf else left)
+            super().wait(system_timeout(left))
         return self.is_set()
 
     def wait_for(self, seconds: float | None) -> bool:

@@ -30,6 +30,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
@@ -48,7 +49,7 @@ RECEIVE_BYTES: Final = 256 * 1024
 # Messages that a stream queues before its window closes, if the caller reads them slowly.
 WAITING_MESSAGES_MAX: Final = 64
 # On Windows, neither Ctrl-C nor `interrupt` is certain to wake a thread in recv.
-RECEIVE_SECONDS_MAX: Final = 0.2 if sys.platform == "win32" else inf
+RECEIVE_SECONDS_MAX: Final = 0.2 if sys.platform == "win32" else WAIT_SECONDS_MAX
 
 
 class _DeadlinePassed(Exception):
@@ -68,7 +69,7 @@ class _SocketTransport:
         # Not `sendall`: with TLS, its timeout starts again for each record.
         rest: bytes | memoryview = data
         while not self.closed:
-            self._sock.settimeout(None if self.deadline is None else max(self.deadline - monotonic(), 0.0))
+            self._sock.settimeout(None if self.deadline is None else system_timeout(self.deadline - monotonic()))
             sent = self._sock.send(rest)
             if sent == len(rest):
                 return
@@ -134,7 +135,7 @@ class BlockingStream:
     """One streaming call. `read` returns None after the last message, or raises the EtcdError that ended the call."""
 
     def __init__(self, channel: BlockingChannel) -> None:
-        self._channel = channel
+        self.channel = channel
         self._messages: deque[bytes] = deque()
         self._above_mark = False
         self._over = False
@@ -149,16 +150,16 @@ class BlockingStream:
         call = self._running_call()
         call.session.transport.deadline = None
         self._above_mark = not call.write(message)
-        self._channel.push()
+        self.channel.push()
         while self._above_mark and not self._over:
-            self._channel.wait_input(None)
+            self.channel.wait_input(None)
         if self._over:
             raise client_call.failure(call) or EtcdError("the call is over", UNAVAILABLE)
 
     def finish_writing(self) -> None:
         """No more messages will be sent."""
         self._running_call().finish()
-        self._channel.push()
+        self.channel.push()
 
     def read(self, timeout: float | None = None) -> bytes | None:
         """Return the next message, or None at a regular end. Raises TimeoutError if none comes in time (seconds)."""
@@ -170,18 +171,18 @@ class BlockingStream:
                 if error is not None:
                     raise error
                 return None
-            self._channel.wait_input(deadline)
+            self.channel.wait_input(deadline)
         message = self._messages.popleft()
         if not self._messages:
             call.resume_reading()
-            self._channel.push()
+            self.channel.push()
         return message
 
     def cancel(self) -> None:
         """End the call at once; messages not yet read are dropped."""
         if self._call is not None and not self._over:
             self._call.reset()
-            self._channel.push()
+            self.channel.push()
             self._over = True
 
     def __enter__(self) -> BlockingStream:
@@ -397,7 +398,7 @@ class BlockingChannel:
             if seconds <= 0:
                 raise _DeadlinePassed
             seconds = min(seconds, RECEIVE_SECONDS_MAX, inf if keepalive is None else keepalive.check_seconds)
-            sock.settimeout(None if seconds == inf else seconds)
+            sock.settimeout(seconds)
             try:
                 return sock.recv(RECEIVE_BYTES)
             except TimeoutError as error:

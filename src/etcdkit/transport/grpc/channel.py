@@ -96,8 +96,9 @@ class ClientCall:
 class ClientStream:
     """One streaming call. One task may read while another writes."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self._loop = loop
+    def __init__(self, channel: Channel) -> None:
+        self.channel = channel
+        self._loop = asyncio.get_running_loop()
         self._messages: deque[bytes] = deque()
         self._readable: asyncio.Future[None] | None = None
         self._drained: asyncio.Future[None] | None = None
@@ -259,7 +260,7 @@ class Channel:
             self._check_keepalive()
         return self._session
 
-    def has_room(self, streams_max: int, share: float = 1.0) -> bool:
+    def has_room(self, streams_max: float, share: float = 1.0) -> bool:
         """Return whether one more stream stays within `streams_max`, and within that share of the server's limit."""
         assert self._session is not None
         return self._session.open_streams + 1 <= min(streams_max, share * max(self._session.peer_streams_max, 1))
@@ -280,7 +281,7 @@ class Channel:
 
     async def stream(self, path: bytes, metadata: Metadata = ()) -> ClientStream:
         """Start a streaming call."""
-        stream = ClientStream(asyncio.get_running_loop())
+        stream = ClientStream(self)
         stream.attach(await self._request(path, metadata, stream))
         return stream
 

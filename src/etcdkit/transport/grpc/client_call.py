@@ -121,6 +121,7 @@ def encode_timeout(seconds: float) -> bytes:
     """Return the grpc-timeout in at most eight digits, rounded up."""
     if seconds <= 0:
         return b"0n"
+    seconds = min(seconds, 10**8)  # it may be infinite
     # In milliseconds, most calls send the same value, which header compression replaces by one byte.
     milliseconds = ceil(seconds * 1000)
     if milliseconds < 10**8:

@@ -1,0 +1,13 @@
+"""The longest wait that sockets and locks accept on all systems. Longer ones raise OverflowError, or wrap around."""
+
+from __future__ import annotations
+
+from typing import Final
+
+# 23 days: poll(2) takes milliseconds in 31 bits.
+WAIT_SECONDS_MAX: Final = 2_000_000.0
+
+
+def system_timeout(seconds: float | None) -> float | None:
+    """Return the timeout for one blocking call. None is no limit."""
+    return None if seconds is None else min(max(seconds, 0.0), WAIT_SECONDS_MAX)
