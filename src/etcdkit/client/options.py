@@ -95,10 +95,7 @@ def make_options(
     environment: Mapping[str, str] = os.environ,
 ) -> Options:
     """Return the settings. Without endpoints, etcdctl's variables fill what was not given."""
-    if ssl_context is not None and not hasattr(ssl_context, "wrap_socket"):
-        raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(ssl_context).__name__}")
-    if ssl_context is not None and (ca or cert or key or key_password):
-        raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
+    _check_context(ssl_context, has_files=bool(ca or cert or key or key_password))
     if discovery_srv:
         expects_tls = insecure_discovery is Default.AUTO and bool(ca or cert or ssl_context)
         refusal = "" if insecure_discovery else "insecure_discovery is False"
@@ -143,6 +140,13 @@ def make_options(
         timeout=timeout,
         server_name=server_name,
     )
+
+
+def _check_context(ssl_context: object, *, has_files: bool) -> None:
+    if ssl_context is not None and not hasattr(ssl_context, "wrap_socket"):
+        raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(ssl_context).__name__}")
+    if ssl_context is not None and has_files:
+        raise ValueError("ssl_context cannot be combined with ca, cert, key or key_password: load them into it")
 
 
 def _credentials(user: Text, password: Text) -> tuple[bytes, bytes]:
