@@ -46,8 +46,10 @@ from etcdkit.embed.self_repair.start import SelfRepair
 from etcdkit.embed.services import Services
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
+from etcdkit.embed.settings.validate import check_server_settings
 from etcdkit.embed.startup_log import log_closed, log_listeners, log_serving, log_starting
 from etcdkit.embed.tls import MemberTls
+from etcdkit.embed.traffic import checking_traffic
 from etcdkit.embed.v2_guard import warn_of_open_v2
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.consensus.loop import RaftLoop
@@ -102,7 +104,9 @@ class Etcd:
             self.config, client_ports=self._listeners.client_ports, peer_ports=self._listeners.peer_ports
         )
         try:
-            await self._start(tls)
+            check_server_settings(self.config)
+            with checking_traffic(self.config):
+                await self._start(tls)
         except BaseException as error:
             await self.stop()
             if isinstance(error, EntriesLost):

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from etcdkit.api.traffic.audit import AuditLog
-from etcdkit.api.traffic.audit_file import AuditFile
+from etcdkit.api.traffic.audit_file import AuditFile, open_output
 from etcdkit.api.traffic.limits import ClientLimits, Exemptions
 from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.base.log_rotation import LogRotation
@@ -15,12 +17,28 @@ from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.server import Server
 
 
-def build_traffic(server: Server, config: Config) -> Traffic:
-    loop, limits, audit = server.environment.loop, None, None
+@contextmanager
+def checking_traffic(config: Config) -> Iterator[None]:
+    """Raise StartError for unusable settings, before the start in the block changes the data directory."""
     try:
         Exemptions(config.client_limit_exempt)
     except ValueError as error:
         raise StartError(f"invalid --client-limit-exempt: {error}; a network is written as 10.0.0.0/8") from None
+    path = Path(config.audit_log)
+    with ExitStack() as stack:
+        # A new member creates its folders first: they are private, and that of the log must be empty.
+        folders = () if config.has_wal else (config.data_path, config.wal_path)
+        if config.audit_log and not any(path.resolve().is_relative_to(folder.resolve()) for folder in folders):
+            try:
+                # It stays open during the start, because the reader of a pipe exits when the last writer closes.
+                stack.callback(open_output(path, LogRotation()).close)
+            except OSError as error:
+                raise _cannot_open(config, error) from None
+        yield
+
+
+def build_traffic(server: Server, config: Config) -> Traffic:
+    loop, limits, audit = server.environment.loop, None, None
     if config.client_limit_requests or config.client_limit_bytes:
         limits = ClientLimits(
             loop,
@@ -48,7 +66,11 @@ def open_audit_log(traffic: Traffic, config: Config) -> None:
         try:
             traffic.audit.file.open()
         except OSError as error:
-            raise StartError(f"cannot open --audit-log {config.audit_log}: {error.strerror or error}") from None
+            raise _cannot_open(config, error) from None
+
+
+def _cannot_open(config: Config, error: OSError) -> StartError:
+    return StartError(f"cannot open --audit-log {config.audit_log}: {error.strerror or error}")
 
 
 def refresh_traffic(source: MetricsSource, traffic: Traffic) -> None:

@@ -61,7 +61,7 @@ class AuditFile:
 
     def open(self) -> None:
         """Open the file and start the thread. Raise OSError."""
-        output = _open_output(self._path, self._rotation)
+        output = open_output(self._path, self._rotation)
         # A daemon, so that a stuck disk does not keep the process alive.
         self._thread = threading.Thread(target=self._write_all, args=(output,), name="audit log", daemon=True)
         self._thread.start()
@@ -127,7 +127,7 @@ class AuditFile:
         self._handled_lines += lines
 
 
-def _open_output(path: Path, rotation: LogRotation) -> Output:
+def open_output(path: Path, rotation: LogRotation) -> Output:
     for standard in (STDOUT, STDERR):
         # These are not opened anew. A socket, as systemd gives it, cannot be; and in a file, the member's log would
         # have a position of its own, and write over our lines.

@@ -176,6 +176,11 @@ def check_start(config: Config) -> None:
         raise StartError("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
     if not config.is_discovered:
         parse_initial_cluster(config.initial_cluster)
+    check_server_settings(config)
+
+
+def check_server_settings(config: Config) -> None:
+    """Raise StartError for settings that a server reads only after its store is opened, and perhaps converted."""
     read_compaction_retention(config)
     _check_auth_token(config.auth_token)
 
