@@ -67,10 +67,36 @@ def keeping_owner(folder: Path, *written: Path) -> Iterator[None]:
                     _log.warning("cannot give the new files in %s to user %d: %s", path, owner.st_uid, error)
 
 
+@contextmanager
+def inheriting_owner(original: Path, *files: Path) -> Iterator[None]:
+    """If root rewrites the file `original` of another user, give that user those of `files` that are root's then."""
+    owner = original.stat()
+    with ExitStack() as stack:
+        if os.geteuid() == 0 and owner.st_uid != 0:
+            for file in files:
+                folder = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY)  # now: a link may change during the work
+                stack.callback(os.close, folder)
+                stack.callback(_give_if_present, folder, file.name, owner)
+        yield
+
+
+def _give_if_present(folder: int, name: str, owner: os.stat_result) -> None:
+    try:
+        _give(folder, name, owner)
+    except FileNotFoundError:
+        pass
+    except OSError as error:
+        _log.warning("cannot give the new file %s to user %d: %s", name, owner.st_uid, error)
+
+
 def _change_owner(folder: Path, owner: os.stat_result) -> None:
-    """Links are skipped: the user could have pointed them at any of root's files."""
     for _, _, names, descriptor in os.fwalk(folder):
         for name in (".", *names):
-            found = os.lstat(name, dir_fd=descriptor)
-            if found.st_uid == 0 and (name == "." or (stat.S_ISREG(found.st_mode) and found.st_nlink == 1)):
-                os.chown(name, owner.st_uid, owner.st_gid, dir_fd=descriptor, follow_symlinks=False)
+            _give(descriptor, name, owner)
+
+
+def _give(folder: int, name: str, owner: os.stat_result) -> None:
+    """Links are skipped: the user could have pointed them at any of root's files."""
+    found = os.lstat(name, dir_fd=folder)
+    if found.st_uid == 0 and (name == "." or (stat.S_ISREG(found.st_mode) and found.st_nlink == 1)):
+        os.chown(name, owner.st_uid, owner.st_gid, dir_fd=folder, follow_symlinks=False)

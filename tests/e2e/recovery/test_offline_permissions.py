@@ -29,6 +29,24 @@ def test_root_keeps_the_owner_of_a_directory(tmp_path, monkeypatch):
         assert {(path.stat().st_uid, path.stat().st_gid) for path in tmp_path.rglob("*")} == {(USER, USER + 1)}, line
 
 
+@needs_root
+@pytest.mark.parametrize("linked", ["snap", "snap/db"])
+@pytest.mark.parametrize("is_upstream", [False, True])
+def test_root_keeps_the_owner_behind_a_link_and_gives_nothing_else_away(tmp_path, linked, is_upstream):
+    start_reference_etcd(tmp_path, binary=None if is_upstream else ours_binary("etcd")).stop()
+    data = tmp_path / "default.etcd"
+    link, volume = data / "member" / linked, tmp_path / "volume"
+    volume.mkdir()
+    link.symlink_to(link.rename(volume / link.name))
+    subprocess.run(["chown", "-R", f"{USER}:{USER}", data, volume], check=True)
+    private = (data / "member/snap/db").resolve().with_name("private")
+    private.touch()
+
+    for line in ("migrate --target-version=3.6 --force", "defrag"):
+        assert etcdutl([*line.split(), f"--data-dir={data}"]) == 0
+        assert [path for path in (*data.rglob("*"), *volume.rglob("*")) if path.stat().st_uid == 0] == [private], line
+
+
 @pytest.mark.needs("namespaces")
 def test_a_snapshot_is_saved_into_a_folder_that_cannot_be_listed(tmp_path):
     def save(program, flag):

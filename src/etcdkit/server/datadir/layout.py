@@ -35,6 +35,7 @@ class DataDir:
         self.imported_db = self.snap / "db.imported"
         self.tickets = self.member / "auto-join.json"
         self.crash_mark = self.member / "crashed"
+        self.old_store_lock = self.member / "store" / "lock"  # releases before 0.5 lock this, and not the store's file
         self.wal = wal_dir or self.member / "wal"
         self.separate_wal = None if self.wal == self.member / "wal" else self.wal
         self.id_file = self.wal / MARK_NAME
@@ -54,12 +55,16 @@ class DataDir:
         return Fingerprint(_describe([self.db]), _describe(self._segments()))
 
     @contextmanager
-    def lock(self) -> Iterator[None]:
-        """Keep members out of the directory. Raise StorageError if one is using it."""
+    def lock(self, *, with_db: bool = True) -> Iterator[None]:
+        """Keep members out of the directory. Raise StorageError if one is using it.
+
+        A caller that writes to `db` locks that file itself.
+        """
         locked: list[int] = []
         try:
             for path in self.lock_files():
-                locked.append(_lock(path, self.path))
+                if with_db or path != self.db:
+                    locked.append(_lock(path, self.path))
             yield
         finally:
             for descriptor in locked:
@@ -67,7 +72,7 @@ class DataDir:
 
     def lock_files(self) -> list[Path]:
         """Return the files that a running member has locked."""
-        return [path for path in (self.db, *self._segments()[-1:]) if path.exists()]
+        return [path for path in (self.db, self.old_store_lock, *self._segments()[-1:]) if path.exists()]
 
     def _segments(self) -> list[Path]:
         return [self.wal / name.file_name() for name in list_segments(os.fspath(self.wal))]

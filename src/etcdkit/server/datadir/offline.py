@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
+from etcdkit.base.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.decide import Plan, decide
@@ -54,12 +56,19 @@ def get_database_to_rewrite(data_dir: DataDir) -> DatabaseFacts:
     return facts.database if facts.database.is_intact else get_database(facts)
 
 
-def find_database_folders(data_dir: DataDir) -> list[Path]:
-    """Return the directories in which a command that changes the database creates files."""
+@contextmanager
+def rewriting_database(data_dir: DataDir) -> Iterator[None]:
+    """Guard a command that changes the database: no member starts meanwhile, and root leaves no file of its own."""
     old = old_layout.find_store(data_dir)
-    # A link out of the data directory is not followed: its owner could have pointed it at any of root's files.
-    files = [file.resolve() for file in (data_dir.db, old.path if old else data_dir.db)]
-    return [file.parent for file in files if file.parent.is_relative_to(data_dir.member.resolve())]
+    with data_dir.lock(with_db=False), ExitStack() as stack:
+        for file in filter(Path.exists, (data_dir.db, old.path) if old else (data_dir.db,)):
+            target = file.parent / file.readlink() if file.is_symlink() else file
+            folder = target.parent.resolve()
+            # A link could point at any of root's folders. So outside `member`, only these files change their owner.
+            if folder.is_relative_to(data_dir.member.resolve()):
+                stack.enter_context(keeping_owner(data_dir.member, folder))
+            stack.enter_context(inheriting_owner(target, file, target, Path(f"{target}-lock")))
+        yield
 
 
 def open_file(path: Path) -> StoreReader | BoltReader:

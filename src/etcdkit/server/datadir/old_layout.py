@@ -145,7 +145,7 @@ def clean_up(data_dir: DataDir) -> None:
         for version in folder.glob("[0-9]" * 8):
             if int(version.name) <= current or (version / "building").exists():
                 _remove(version, (_DATA, f"{_DATA}-lock", "lock.mdb", "building"))
-    _remove(folder, (_STORE_MARK, "lock", _POINTER))
+    _remove(folder, (_STORE_MARK, data_dir.old_store_lock.name, _POINTER))
 
 
 def _remove(folder: Path, names: tuple[str, ...]) -> None:

@@ -13,7 +13,6 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.folders import keeping_owner
 from etcdkit.base.go_text import human_bytes
 from etcdkit.cli.common.output import print_error
 from etcdkit.cli.common.zap import console_line
@@ -21,7 +20,7 @@ from etcdkit.cli.etcdutl.database_file import wait_for_lock
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.offline import find_database_folders, get_database_to_rewrite
+from etcdkit.server.datadir.offline import get_database_to_rewrite, rewriting_database
 from etcdkit.storage.backend.offline import StoreSize, defragment_store
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.bolt.rewrite import defragment_bolt
@@ -42,7 +41,7 @@ def defragment(data_dir: str, lock_seconds: float = inf) -> None:
         wait_for_lock(str(lock), lock_seconds, lambda: print_error(WAITING.format(directory.db)))
     database = get_database_to_rewrite(directory)
     work = _defragment_bolt if database.is_bolt else partial(defragment_store, has_checksums=database.has_checksums)
-    with keeping_owner(directory.member, *find_database_folders(directory)):
+    with rewriting_database(directory):
         _run(os.path.normpath(database.path), work)
 
 

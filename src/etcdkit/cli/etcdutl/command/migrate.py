@@ -9,7 +9,6 @@ import os
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.folders import keeping_owner
 from etcdkit.base.go_text import GoError, parse_int, quote_text
 from etcdkit.base.invariant import InvariantError
 from etcdkit.cli.common.exits import BAD_ARGS, ERROR, Exit
@@ -19,7 +18,7 @@ from etcdkit.cli.etcdutl.database_file import wait_closed
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.offline import find_database_folders
+from etcdkit.server.datadir.offline import rewriting_database
 from etcdkit.server.repair.storage_version import OLDEST, MigrationRefused, Version, migrate
 
 TOO_OLD: Final = "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older"
@@ -42,7 +41,7 @@ def run(session: OfflineSession) -> None:
         raise Exit(ERROR, f"stat {os.path.normpath(data_dir.db)}: no such file or directory")
     wait_closed(flags.string("data-dir"), session.lock_seconds)
     try:
-        with keeping_owner(data_dir.member, *find_database_folders(data_dir)):
+        with rewriting_database(data_dir):
             migrate(data_dir, target, is_forced=flags.boolean("force"), log=_log)
     except MigrationRefused as error:
         if str(error) == "missing term information":
