@@ -2,8 +2,11 @@
 
 import os
 import re
+from contextlib import closing
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.storage.backend import Backend
+from etcdkit.storage.schema import buckets
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import read_page
@@ -13,6 +16,8 @@ GATE_OFF = "--feature-gates=SelfRepair=false"
 INSTALLED = "self-repair: installed a peer's snapshot"
 REBUILT = "self-repair: rebuilding the store from the WAL"
 WAITING = "self-repair: waiting for a donor"
+CONFIRMED = "self-repair: the peers confirm the new store"
+UNCONFIRMED = "self-repair: no peer confirms the new store"
 FLAGS = ["--snapshot-count=10", "--strict-reconfig-check=false"]
 
 
@@ -43,7 +48,21 @@ def old_store_of(member):
 def forget_history(member):
     """Reset its daily limit. With the sign of an import, it does not rely on its short WAL, and needs a peer."""
     store_of(member).with_name("db.imported").write_text("old")
-    (member.data_dir / "member/self-repair.json").unlink(missing_ok=True)
+    (member.data_dir / "member/allow-repairs").touch()
+
+
+def accept_store(member):
+    (member.data_dir / "member/accept-store").touch()
+
+
+def diverge(member):
+    """Give its first key another value, with right checksums."""
+    member.stop()
+    with closing(Backend.open(member.data_dir / "member")) as backend:
+        key, value = next(iter(backend.scan(buckets.KEY, b"", None)))
+        backend.put(buckets.KEY, key, value.replace(b"value", b"wrong"))
+        backend.end_batch()
+        backend.flush()
 
 
 def truncate_store(member):

@@ -13,6 +13,10 @@ class InvariantError(AssertionError):
 class EntriesLost(InvariantError):
     """The leader has an acknowledgement of this member for entries that its log lacks."""
 
+    def __init__(self, text: str, index: int = 0) -> None:
+        super().__init__(text)
+        self.index = index  # of one such entry
+
 
 class StorageError(Exception):
     """A disk operation failed, or the data is not acceptable: the member stops, and a restart may recover.

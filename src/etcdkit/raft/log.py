@@ -213,7 +213,8 @@ class RaftLog:
         if index > self.last_index:
             raise EntriesLost(
                 f"tocommit({index}) is out of range [lastIndex({self.last_index})]. "
-                "Was the raft log corrupted, truncated, or lost?"
+                "Was the raft log corrupted, truncated, or lost?",
+                index,
             )
         self.committed = index
 

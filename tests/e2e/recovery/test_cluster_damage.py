@@ -1,7 +1,8 @@
 """Random damage to one or two stores of a cluster under load, with TLS and a password, and kills during the repair.
 
-Nobody helps the members, except by starting one that has exited, as systemd does. `make damage-cluster` runs 200
-trials on one cluster. A trial's number is its seed; ETCDKIT_DAMAGE_FIRST sets the first one.
+A member that has exited is started again, as by systemd. After a trial with two victims, their copies are accepted,
+because they have no witness. `make damage-cluster` runs 200 trials on one cluster. A trial's number is its seed;
+ETCDKIT_DAMAGE_FIRST sets the first one.
 """
 
 import itertools
@@ -15,8 +16,18 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.embed.self_repair.record import RecordFile
 from tests.e2e.recovery.test_store_damage import FIRST, damage_file, flip_bit, overwrite_sector, shorten, swap_pages
-from tests.e2e.repairs import INSTALLED, REBUILT, forget_history, put_keys, read_keys, start_cluster, store_of
+from tests.e2e.repairs import (
+    INSTALLED,
+    REBUILT,
+    accept_store,
+    forget_history,
+    put_keys,
+    read_keys,
+    start_cluster,
+    store_of,
+)
 from tests.patience import wait_until
 
 TRIALS = int(os.environ.get("ETCDKIT_DAMAGE_TRIALS", "3"))
@@ -124,6 +135,11 @@ def run_trial(seed, cluster, units, acknowledged):
     hashes = wait_until(lambda: are_ready() and read_hashes(cluster, revision), describe, ignoring=EtcdError)
     assert len(hashes) == 1, f"seed {seed}: the hashes differ"
     assert acknowledged.items() <= read_keys(cluster, victims[0].member).items(), f"seed {seed}: a write is lost"
+    if len(victims) > 1:
+        for unit in victims:
+            accept_store(unit.member)
+    records = [RecordFile(member.data_dir / "member") for member in cluster.members]
+    wait_until(lambda: are_ready() and not any(record.load().is_unchecked for record in records), describe)
     return kills
 
 

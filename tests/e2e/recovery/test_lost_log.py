@@ -13,6 +13,7 @@ from tests.e2e.repairs import (
     count_repairs,
     link_store,
     put_keys,
+    read_keys,
     run_to_exit,
     start_cluster,
     start_until,
@@ -74,11 +75,27 @@ def test_two_emptied_members_do_not_wait_for_each_other(tmp_path):
         start_until(holder, "is starting a new election")
 
         for member in others:
-            member.flags = [EXISTING]
-            start_until(member, "has lost log entries")
+            member.restart(flags=[EXISTING], wait=False)
 
         cluster.wait_until_healthy()
         check_same_keys(cluster, 3)
+
+
+def test_members_whose_data_returns_do_not_wait(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        other, *moved = cluster.members
+        put_keys(cluster, other, "key", 3)
+        for member in moved:
+            member.kill()
+            disk = member.data_dir.rename(tmp_path / f"disk of {member.name}")
+            assert "has already been bootstrapped" in run_to_exit(member)[1]
+            shutil.copytree(disk, member.data_dir, dirs_exist_ok=True)
+        other.kill()
+
+        for member in moved:
+            member.start(wait=False)
+
+        assert [len(read_keys(cluster, member)) for member in moved] == [3, 3]
 
 
 def test_a_refusal_is_remembered_and_its_advice_works(tmp_path):

@@ -15,19 +15,21 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
 from etcdkit.embed.self_repair.record import RecordFile
 from etcdkit.pb import rpc_pb2
-from etcdkit.storage.backend import Backend
-from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.clients.machine import go_etcd
 from tests.e2e.repairs import (
+    CONFIRMED,
     FLAGS,
     GATE_OFF,
     INSTALLED,
     REBUILT,
+    UNCONFIRMED,
     WAITING,
+    accept_store,
     break_store,
     check_same_keys,
     count_repairs,
+    diverge,
     forget_history,
     link_store,
     old_store_of,
@@ -164,29 +166,40 @@ def test_two_members_recover_from_a_lagging_donor_without_a_leader(tmp_path):
         cluster.wait_until_healthy()
         check_same_keys(cluster, 50)
 
+        # The two copies neither confirm each other nor donate, until an operator accepts one.
+        wait_until(lambda: first.count(UNCONFIRMED) and second.count(UNCONFIRMED))
+        break_store(donor)
+        start_until(donor, "its store is an unconfirmed copy")
+        assert old_store_of(first).exists() and first.count(f"`touch {first.data_dir}/member/accept-store`")
+        accept_store(first)
+        wait_until(lambda: second.count(CONFIRMED) and donor.count(CONFIRMED))
+        assert not any(old_store_of(member).exists() for member in cluster.members)
+        check_same_keys(cluster, 50)
 
-def test_a_diverged_peer_is_not_copied(tmp_path):
+
+def test_a_diverged_peer_does_not_confirm_its_own_copy(tmp_path):
     with start_cluster(tmp_path) as cluster:
-        member, diverged, _ = cluster.members
+        member, diverged, right = cluster.members
         put_keys(cluster, diverged, "key")
-        diverged.stop()
-        with closing(Backend.open(diverged.data_dir / "member")) as backend:
-            key, value = next(iter(backend.scan(buckets.KEY, b"", None)))
-            backend.put(buckets.KEY, key, value.replace(b"value", b"wrong"))
-            backend.end_batch()
-            backend.flush()
+        check_same_keys(cluster, 25)
+        diverge(diverged)
         diverged.start()
-        truncate_store(member)
-        code, log = run_to_exit(member)
-        assert code == 1 and REBUILT in log and "differs from that of a peer" in log and old_store_of(member).exists()
-        before = read_files(member)
+        right.stop()
+        break_store(member)
+        start_until(member, UNCONFIRMED)
 
+        right.start()
+        assert member.running.process.wait(PATIENCE_SECONDS) == 1 and member.count("differs from that of a peer")
+        member.stop()
+        store_of(member).touch()  # as a copy of the directory does
+        before = read_files(member)
         start_until(member, "its data differs from that of other members")
         assert read_files(member) == before
 
         diverged.stop()
         member.wait_until_healthy()
         assert read_keys(cluster, member)[b"key/0"][0] == b"value of key/0"
+        assert old_store_of(member).stat().st_size == 10_000
 
 
 def test_a_learner_a_stranger_and_a_removed_member(tmp_path):
@@ -300,6 +313,12 @@ def test_a_single_member_rebuilds_its_store_three_times_a_day(tmp_path):
 
         truncate_store(member)
         check_refused(member, "3 times in the last 24 hours")
+
+        (member.data_dir / "member/allow-repairs").touch()
+        start_until(member, UNCONFIRMED)
+        assert count_repairs(member) == 4
+        shutil.rmtree(old_store_of(member).parent)
+        wait_until(lambda: member.count("accepted without a witness"))
 
 
 def test_a_false_finding_keeps_no_member_down_and_an_alarm_bars_donors(tmp_path):

@@ -32,10 +32,10 @@ class RepairContext:
         """Return whether files may be changed; log why not. `obstacle` is a reason that the caller has found."""
         if self.config.unsafe_no_fsync:
             obstacle = "with --unsafe-no-fsync, the log may have lost entries"
-        elif not self.record.load().may_repair(time.time()):
+        elif not self.record.load().may_repair(time.time()) and not self.record.allow_mark.exists():
             obstacle = (
                 f"this member was repaired {DAILY_REPAIRS_MAX} times in the last 24 hours. Check its disk; "
-                f"to allow more repairs, delete {self.record.path}"
+                f"to allow more repairs, run `touch {shlex.quote(str(self.record.allow_mark))}`"
             )
         if obstacle:
             log_warn(self.log, "self-repair: not attempted", reason=obstacle)

@@ -25,7 +25,7 @@ from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import parse_url
 from etcdkit.embed.auto_join.survey import ASK_SECONDS_MAX
-from etcdkit.embed.self_repair.survey import STATUS_PATH, Status
+from etcdkit.embed.self_repair.survey import STATUS_PATH, UNCONFIRMED, Status
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_SNAP
 from etcdkit.server.bootstrap.join_cluster import CLUSTER_ID_HEADER
@@ -77,6 +77,7 @@ class Donor:
             applied_term=server.raft.applied_term,
             revision=server.store.current_revision,
             sending_to=self._sending_to,
+            is_unconfirmed_copy=server.metrics.is_unconfirmed_copy,
         )
         return JSONResponse(asdict(status))
 
@@ -94,6 +95,8 @@ class Donor:
             return error_response("it does not know this member", 409)
         if server.state.alarms.is_raised(CORRUPT):
             return error_response("the alarm CORRUPT is raised", 409)
+        if server.metrics.is_unconfirmed_copy:
+            return error_response(UNCONFIRMED, 409)
         if self._callbacks >= CALLBACKS_AT_ONCE_MAX:
             return error_response("it has too many such requests", 409)
         url = await self._call_back(member, nonce)

@@ -14,11 +14,19 @@ from etcdkit.base.log import log_info, log_warn
 from etcdkit.embed.auto_join.steps import MustWait
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.self_repair.donor import NONCE_HEADER
-from etcdkit.embed.self_repair.hashes import Comparison, compare, hashes_of
+from etcdkit.embed.self_repair.hashes import compare, hashes_of
 from etcdkit.embed.self_repair.place import read_place
 from etcdkit.embed.self_repair.receiver import Inbox, RepairPort
 from etcdkit.embed.self_repair.rules import Unusable, check_fits, check_listed
-from etcdkit.embed.self_repair.survey import STATUS_PATH, Status, Unsupported, ask_status, find_others, name_of
+from etcdkit.embed.self_repair.survey import (
+    STATUS_PATH,
+    UNCONFIRMED,
+    Status,
+    Unsupported,
+    ask_status,
+    find_others,
+    name_of,
+)
 from etcdkit.pb.raft_values import Message
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.state.members import Member
@@ -78,7 +86,7 @@ class Download:
                     peers_without_status.append(member)
         if not peers and all(isinstance(why, Unsupported) for why in failures.values()):
             raise NoDonors("this member has no peer that supports self-repair")
-        running = [peer for peer in peers if peer.status.is_running]
+        running = [peer for peer in peers if peer.status.is_running and not peer.status.is_unconfirmed_copy]
         revision = min((peer.status.revision for peer in running), default=0)
         for peer in sorted(peers, key=lambda each: (each.status.is_leader, each.status.applied_index), reverse=True):
             witnesses = [*peers_without_status, *(other.member for other in running if other is not peer)]
@@ -96,16 +104,18 @@ class Download:
             raise Unusable("it has no state to give yet")
         if status.has_corrupt_alarm:
             raise Unusable("the alarm CORRUPT is raised")
+        if status.is_unconfirmed_copy:
+            raise Unusable(UNCONFIRMED)
         if status.sending_to:
             raise Unusable("it is sending a snapshot already")
         self._check_fits(index=status.applied_index, term=status.applied_term)
 
     async def _check_hash(self, donor: Member, witnesses: Sequence[Member], revision: int) -> None:
         ask = hashes_of([donor, *witnesses], self._cluster_id, self._fetch, self._log)
-        found = await compare(ask, revision) if witnesses else Comparison()
-        if found.different > found.equal:
+        found = list((await compare(ask, revision)).values()) if witnesses else []
+        if found.count(False) > found.count(True):
             raise Unusable("its data differs from that of other members; compare them with `etcdctl endpoint hashkv`")
-        if not found.equal:
+        if not any(found):
             log_warn(self._log, "self-repair: no other member can confirm the donor's data", donor=name_of(donor))
 
     async def _receive(self, donor: _Peer) -> Message:

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import Final
 
 from etcdkit.server.membership.leader_view import PeerFetch
@@ -24,12 +25,23 @@ RETRY_SECONDS: Final = 0.5
 AskHashes = Callable[[int], Awaitable[list[PeerHash]]]
 
 
-@dataclass(frozen=True, slots=True)
-class Comparison:
-    """How many other members have the same hash, and how many have another."""
+class StoreVerdict(Enum):
+    CONFIRMED = auto()
+    UNCONFIRMED = auto()
+    DIFFERS = auto()
 
-    equal: int = 0
-    different: int = 0
+
+def judge(origin_id: int, agreements: Mapping[int, bool], *, voter_count: int) -> StoreVerdict:
+    """Judge a store by whether each witness has the same hash. A witness is a voter that is no unconfirmed copy.
+
+    A store and its origin count as one. Half of the voters must agree, so that a diverged minority confirms nothing.
+    """
+    votes = {origin_id: True, **agreements} if origin_id else agreements
+    equal = sum(votes.values())
+    different = len(votes) - equal
+    if different and different >= equal:
+        return StoreVerdict.DIFFERS
+    return StoreVerdict.CONFIRMED if equal >= 2 and 2 * equal >= voter_count else StoreVerdict.UNCONFIRMED
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,21 +57,22 @@ def hashes_of(members: Sequence[Member], cluster_id: int, fetch: PeerFetch, log:
     return PeerHashes(listed, fetch, own_id=0, cluster_id=cluster_id, timeout_seconds=HASH_SECONDS_MAX, log=log).ask
 
 
-async def compare(ask: AskHashes, revision: int) -> Comparison:
-    """Compare the first hash that `ask` returns with the others."""
-    best = Comparison()
+async def compare(ask: AskHashes, revision: int) -> dict[int, bool]:
+    """Return for each comparable member whether its hash equals the first one that `ask` returns."""
+    best: dict[int, bool] = {}
     # 0 is each member's own revision. It helps an idle cluster whose newest revision is compacted.
     for asked in (revision, revision, 0):
-        first, *others = [each.answer for each in await ask(asked)]
-        agreements = [
-            other.hash == first.hash
+        subject, *others = await ask(asked)
+        first = subject.answer
+        agreements = {
+            other.member_id: other.answer.hash == first.hash
             for other in others
-            if first and other and other.compact_revision == first.compact_revision
-            if asked or other.revision == first.revision
-        ]
-        if len(agreements) >= best.equal + best.different:
-            best = Comparison(agreements.count(True), agreements.count(False))
-        if best.equal == len(others):
+            if first and other.answer and other.answer.compact_revision == first.compact_revision
+            if asked or other.answer.revision == first.revision
+        }
+        if len(agreements) >= len(best):
+            best = agreements
+        if sum(best.values()) == len(others):
             break
         await asyncio.sleep(RETRY_SECONDS)
     return best

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -78,6 +80,17 @@ def move_replaced_member(context: RepairContext) -> None:
     log_warn(context.log, "self-repair: moved the files of the old member ID aside", path=str(aside))
 
 
+@asynccontextmanager
+async def answering_peers(context: RepairContext, status: Status | None) -> AsyncIterator[None]:
+    """A silent peer port would make each member that starts at the same time wait for its timeouts."""
+    http = HttpServer(build_waiting_app(status), loop=asyncio.get_running_loop())
+    try:
+        async with context.listeners.serving_peers_early(http, context.tls):
+            yield
+    finally:
+        http.abort()
+
+
 async def wait_for_voters(context: RepairContext, place: Place) -> None:
     """Return when the member may go on under its old ID: see lost_log.py."""
     log, ask, advice = context.log, context.tls.fetch, context.advise_replacement(place.member_id)
@@ -86,11 +99,7 @@ async def wait_for_voters(context: RepairContext, place: Place) -> None:
         await check_others_are_current(place, await find_others(place, context.listed_urls, ask), ask)
 
     status = Status(cluster_id=place.cluster_id, member_id=place.member_id, last_index=place.last_index)
-    http = HttpServer(build_waiting_app(status), loop=asyncio.get_running_loop())
-    try:
-        with extending_start():
-            async with context.listeners.serving_peers_early(http, context.tls):
-                await repeat(check, log, "this member has lost log entries, and waits for all voters", advice=advice)
-    finally:
-        http.abort()
+    with extending_start():
+        async with answering_peers(context, status):
+            await repeat(check, log, "this member has lost log entries, and waits for all voters", advice=advice)
     log_warn(log, "this member has lost log entries, and goes on under its old ID, which is a risk", advice=advice)

@@ -14,13 +14,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import replace
 
 from etcdkit.base.invariant import EntriesLost, LogRefused, StorageError
 from etcdkit.base.log import log_error, log_warn
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.datadir.decide import Plan, decide
+from etcdkit.server.datadir.decide import Action, Plan, decide
 from etcdkit.server.datadir.facts import Facts
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
@@ -56,18 +57,27 @@ class SelfRepair:
                 plan = decide(facts)
                 if isinstance(plan, StartRefusal):
                     raise plan
-                identity = self._known_identity or await find_identity(plan)
-                if self._is_on and (await self._repair_suspect(facts) or await self._guard_id(facts, identity)):
+                identity = self._known_identity or await self._find_identity(find_identity, plan)
+                if self._is_on and (await self._repair_suspect(plan) or await self._guard_id(facts, identity)):
                     continue
                 server = open_server(plan, identity)
-                self._on_opened(server)
+                self._on_opened(server, plan)
                 return server
             except AlreadyBootstrapped as error:
-                self._record_lost(error.member_id)
+                self._record_lost(error.member_id, index=1)
                 raise StartError(f"{error}. {self._context.advise_replacement(error.member_id)}") from None
             except (StartRefusal, StoreDamaged, BoltError) as error:
                 if not (self._is_on and await self._repair(facts, error)):
                     raise
+
+    async def _find_identity(self, find_identity: FindIdentity, plan: Plan) -> Identity:
+        config = self._context.config
+        if not self._is_on or config.has_wal or config.auto_join or config.initial_cluster_state != "existing":
+            return await find_identity(plan)
+        from etcdkit.embed.self_repair.log_repair import answering_peers
+
+        async with answering_peers(self._context, None):
+            return await find_identity(plan)
 
     async def _repair(self, facts: Facts, error: StorageError) -> bool:
         from etcdkit.embed.self_repair.log_repair import drop_unneeded_segments
@@ -88,15 +98,17 @@ class SelfRepair:
         self._has_repaired_store = await repair_store(self._context, facts, cause, may_wait=may_wait)
         return self._has_repaired_store
 
-    async def _repair_suspect(self, facts: Facts) -> bool:
+    async def _repair_suspect(self, plan: Plan) -> bool:
         """The checks of a start may miss what the last run has found.
 
         But that may have been a false alarm on all members, so without a donor those checks decide.
         """
-        if not self._context.is_store_suspect():
-            return False
+        facts = plan.facts
         if not self._record.load().differs:
-            return await self._repair_store(facts, "the last run found corruption", may_wait=False)
+            cause = "the last run found corruption"
+            return self._context.is_store_suspect() and await self._repair_store(facts, cause, may_wait=False)
+        if plan.action != Action.OPEN or self._record.accept_mark.exists():
+            return False
         cause = "the repaired store differs from that of a peer"
         if not await self._repair_store(facts, cause, may_wait=True):
             raise DataInconsistent(f"{cause}. {self._context.advise_replacement(facts.log.member_id)}")
@@ -114,14 +126,15 @@ class SelfRepair:
         if self._has_waited or (self._context.config.auto_join and not has_log):
             return False
         if joined and any(member.id == joined.member_id and member.client_urls for member in joined.remotes):
-            self._record.update(lost_id=joined.member_id)
-        if not (lost_id := self._record.load().lost_id):
+            self._record.save(self._record.load().with_loss(member_id=joined.member_id, index=1))
+        record = self._record.load()
+        if not record.lost_id:
             return False
         from etcdkit.embed.self_repair.log_repair import wait_for_voters
         from etcdkit.embed.self_repair.place import place_of_empty, read_place
 
         place = read_place(facts.log) if has_log else place_of_empty(identity)
-        if place.member_id != lost_id:
+        if not record.is_log_short(member_id=place.member_id, last_index=place.last_index):
             return False
         # If members are restored one by one, the old leader calls them. A new ID would undo their restore.
         if facts.log.is_just_restored or not await self._replace(facts, "this member has lost log entries"):
@@ -133,23 +146,29 @@ class SelfRepair:
 
     # -- with a server
 
-    def _on_opened(self, server: Server) -> None:
+    def _on_opened(self, server: Server, plan: Plan) -> None:
         def note_end(_: object) -> None:
-            if isinstance(server.fatal.result(), EntriesLost):
-                self._record_lost(server.member_id)
+            if isinstance(error := server.fatal.result(), EntriesLost):
+                self._record_lost(server.member_id, index=error.index)
 
         server.fatal.add_done_callback(note_end)
         with suppress(StorageError):  # at worst, the next start waits again
             record = self._record.load()
             server.metrics.self_repairs_total = record.repairs_total
             server.metrics.self_repair_last_seconds = record.repair_times[-1] if record.repair_times else 0
-            self._record.update(lost_id=0, is_replaced=False, differs=False)
+            is_new_store = plan.action != Action.OPEN or self._context.config.force_new_cluster
+            if is_new_store or self._record.accept_mark.exists():
+                record = replace(record, differs=False)
+            if is_new_store and record.is_unchecked and plan.source is not plan.facts.received:
+                record = replace(record, origin_id=server.member_id)
+            server.metrics.is_unconfirmed_copy = record.is_unconfirmed_copy(server.member_id)
+            self._record.save(replace(record, lost_id=0, is_replaced=False))
 
     def on_serving(self, server: Server) -> None:
         if self._is_on and self._record.load().is_unchecked:
-            from etcdkit.embed.self_repair.confirm import confirm_repair
+            from etcdkit.embed.self_repair.confirm import Confirmation
 
-            server.tasks.start(confirm_repair(server, self._context))
+            server.tasks.start(Confirmation(server, self._context).run())
 
     def on_closed(self, server: Server) -> None:
         error = server.fatal.result() if server.fatal.done() else None
@@ -166,9 +185,9 @@ class SelfRepair:
         """Return the error as a fault of the files, with advice; it is not a bug."""
         return LogRefused(f"{error} {self._context.advise_replacement(member_id)}")
 
-    def _record_lost(self, member_id: int) -> None:
+    def _record_lost(self, member_id: int, *, index: int) -> None:
         try:
             if self._is_on:
-                self._record.update(lost_id=member_id)
+                self._record.save(self._record.load().with_loss(member_id=member_id, index=index))
         except StorageError as error:
             log_error(self._context.log, "cannot record the loss of log entries; replace this member", error=str(error))

@@ -30,7 +30,9 @@ async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_
         return False
     log_warn(context.log, "self-repair: the store is corrupt or missing", error=without_advice(cause))
     record = context.record.load()
-    applied_index = max(facts.database.index, record.applied_index if context.is_store_suspect() else 0)
+    applied_index = max(
+        facts.database.index, record.applied_index if record.differs or context.is_store_suspect() else 0
+    )
     with extending_start(), facts.data_dir.lock():
         # A log that ends before the store lacks writes. And it cannot correct a store that differs from the peers'.
         may_rebuild = applied_index <= facts.log.last_index and not record.differs
@@ -42,7 +44,7 @@ async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_
                 if may_wait:
                     raise
                 return False  # the store is only suspect, so the checks of the start decide
-            context.record.count_repair(time.time(), is_unchecked=True)
+            context.record.count_repair(time.time(), is_unchecked=True, origin_id=0)
             files.set_store_aside(facts, index)
             log_warn(context.log, "self-repair: rebuilding the store from the WAL")
             return True
@@ -51,11 +53,13 @@ async def repair_store(context: RepairContext, facts: Facts, cause: str, *, may_
         except (NoDonors, MustWait) as why:
             log_warn(context.log, "self-repair: found no donor", reason=str(why))
             return False
-    if max(applied_index, acknowledged_index) > facts.log.last_index:
-        # The snapshot would hide that the log was rolled back.
-        context.record.update(lost_id=facts.log.member_id)
     assert message.snapshot is not None
-    context.record.count_repair(time.time(), is_unchecked=True)
+    member_id, last_index = facts.log.member_id, facts.log.last_index
+    known_index = max(applied_index, acknowledged_index)
+    if known_index > last_index or record.is_log_short(member_id=member_id, last_index=last_index):
+        # The snapshot makes the log longer, which would hide that it was rolled back.
+        context.record.save(record.with_loss(member_id=member_id, index=max(known_index, message.snapshot.index + 1)))
+    context.record.count_repair(time.time(), is_unchecked=True, origin_id=message.from_)
     files.install_snapshot(facts, message.snapshot, message.term)
     context.record.update(differs=False)
     log_warn(context.log, "self-repair: installed a peer's snapshot", snapshot_index=message.snapshot.index)

@@ -18,6 +18,7 @@ from etcdkit.server.bootstrap.version_check import Ask
 from etcdkit.state.members import Member
 
 STATUS_PATH: Final = "/self-repair"
+UNCONFIRMED: Final = "its store is an unconfirmed copy; its log says how to accept that"
 
 
 class Unsupported(Unusable):
@@ -36,6 +37,7 @@ class Status:
     applied_term: int = 0
     revision: int = 0
     sending_to: int = 0  # the ID of the member that gets its snapshot now
+    is_unconfirmed_copy: bool = False  # then it is neither a donor nor a witness
 
 
 async def find_others(place: Place, listed_urls: Sequence[str], ask: Ask) -> list[Member]:
@@ -75,10 +77,10 @@ async def ask_status(member: Member, cluster_id: int, ask: Ask) -> tuple[str, St
 def _parse_status(body: bytes) -> Status:
     try:
         record = json.loads(body)
-        status = Status(**{field.name: record[field.name] for field in fields(Status)})
+        status = Status(**{field.name: record[field.name] for field in fields(Status) if field.name in record})
         if all(isinstance(value, int) for value in asdict(status).values()):
             return status
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except (ValueError, TypeError, RecursionError):
         pass
     raise Unusable("its answer is not that of a member")
 

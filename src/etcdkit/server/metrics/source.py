@@ -94,6 +94,7 @@ class MetricsSource:
     defrag_needed_bytes: int = 0
     self_repairs_total: int = 0
     self_repair_last_seconds: int = 0
+    is_unconfirmed_copy: bool = False  # the store is from a donor, and no witness has agreed yet
     apply_duration_seconds: Histograms = field(default_factory=dict)  # version, op, success
     pause_duration_seconds: Histograms = field(default_factory=dict)  # work
     audit_lines_dropped_total: Counts = field(default_factory=dict)  # reason
