@@ -132,9 +132,9 @@ def reuse_context(self: Reads) -> bytes | None:
     return b"reads"
 
 
-def confirm_for_now(self: ReadQueue, context: bytes, index: int) -> None:
+def confirm_for_now(self: ReadQueue, context: bytes, index: int) -> list:
     """As if everything that was committed were applied."""
-    right_confirm(self, context, 0)
+    return right_confirm(self, context, 0)
 
 
 right_confirm = ReadQueue.confirm

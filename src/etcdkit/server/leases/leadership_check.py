@@ -14,8 +14,9 @@ t1 may be any time after t0, so this also holds for a leader transfer and for fa
 The round is a linearizable read, so entries that were committed when it began are applied when it ends: leases granted
 by the previous leader are known here. A confirmation is valid only in its own term. Concurrent callers share a round.
 
-With a slow disk, a round can be too old when it ends. It still serves the requests that arrived before t0: a lease is
-promised for its TTL from the client's request, and the next leader keeps it until t1 + TTL > t0 + TTL.
+With a slow disk, a round can be too old when it ends. For the requests that arrived before t0, it has still applied all
+that they must see. But clients count a TTL from the response, so these requests ask the quorum once more, this time
+without waiting for the disk (`wait_still_leading`).
 
 A recent round is not enough to say that a lease does not exist: a new leader may have granted or extended it since.
 
@@ -26,10 +27,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.consensus.raft_status import RaftStatus
+
+# A confirmation that needs no disk is late only after a pause or a lost message.
+QUORUM_ATTEMPTS_MAX: Final = 3
 
 
 class LeadershipCheck:
@@ -40,13 +45,18 @@ class LeadershipCheck:
         raft: RaftStatus,
         *,
         confirm: Callable[[], Awaitable[object]],
+        wait_quorum: Callable[[], Awaitable[object]],
         clock: Callable[[], float],
         fresh_seconds: float,
         tasks: TaskOwner,
     ) -> None:
-        """`confirm` is a ReadIndex round and raises EtcdError; `fresh_seconds` at most the election timeout."""
+        """`confirm` is a ReadIndex round; `wait_quorum` is one that does not wait for apply. Both raise EtcdError.
+
+        `fresh_seconds` is at most the election timeout.
+        """
         self._raft = raft
         self._confirm = confirm
+        self._wait_quorum = wait_quorum
         self._clock = clock
         self._fresh_seconds = fresh_seconds
         self._tasks = tasks
@@ -97,6 +107,21 @@ class LeadershipCheck:
             self._round = asyncio.get_running_loop().create_future()
             self._tasks.start(self._ask(self._round))
         return await asyncio.shield(self._round) and self.is_confirmed(first_round)
+
+    async def wait_still_leading(self) -> bool:
+        """Return whether the term of the last round goes on, by a confirmation that is recent when this returns."""
+        if self.is_confirmed():
+            return True
+        term = self._term
+        for _ in range(QUORUM_ATTEMPTS_MAX):
+            began_at = self._clock()
+            try:
+                await self._wait_quorum()
+            except EtcdError:
+                return False
+            if self._clock() - began_at < self._fresh_seconds:
+                return self._raft.is_leader and self._raft.term == term
+        return False
 
     async def _ask(self, answer: asyncio.Future[bool]) -> None:
         raft = self._raft

@@ -61,6 +61,7 @@ class Leases:
         self._leadership_check = LeadershipCheck(
             leader.raft,
             confirm=service.wait_linearizable,
+            wait_quorum=service.wait_quorum,
             clock=clock,
             fresh_seconds=settings.election_timeout_seconds,
             tasks=tasks,

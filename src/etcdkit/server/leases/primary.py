@@ -47,15 +47,15 @@ class LeasePrimary:
 
     async def renew(self, lease_id: int) -> int:
         """Renew a lease as soon as that is safe. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
-        await self._wait_ready()
+        await self._wait_renewable()
         with suppress(LeaseNotFound):
             return self.renew_now(lease_id)
-        await self._wait_ready(anew=True)
+        await self._wait_renewable(anew=True)
         return self.renew_now(lease_id)
 
     async def renew_batch(self, lease_ids: Sequence[int]) -> list[int]:
         """Renew leases under the conditions of `renew`. Return each TTL, or NOT_RENEWED: then only `renew` can tell."""
-        await self._wait_ready()
+        await self._wait_renewable()
         ttls = []
         for lease_id in lease_ids:
             try:
@@ -96,6 +96,12 @@ class LeasePrimary:
         if not answers:
             raise NotPrimary
         return answers[0]
+
+    async def _wait_renewable(self, *, anew: bool = False) -> None:
+        await self._wait_ready(anew=anew)
+        # Another member may have been elected while this one waited for its disk.
+        if not await self._leadership_check.wait_still_leading():
+            raise NotPrimary
 
     async def _wait_ready(self, *, anew: bool = False) -> None:
         own_round = self._leadership_check.next_round

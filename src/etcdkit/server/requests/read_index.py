@@ -20,6 +20,8 @@ from etcdkit.state.request.auth_info import AuthInfo
 # With only one, new reads would wait until it is answered before their own round starts. With many, there would be a
 # round of heartbeats for every few reads.
 ROUNDS_UNANSWERED_MAX: Final = 2
+# The kind of a read that waits only for the confirmation, and not until its index is applied.
+QUORUM_ONLY: Final = -1
 
 
 class Read:
@@ -98,14 +100,19 @@ class ReadQueue:
         """Responses to rounds that were given up: etcd_server_slow_read_indexes_total."""
         return self._late_answers
 
-    def confirm(self, context: bytes, index: int) -> None:
-        """The leader confirmed this round: its reads may be answered once `index` is applied."""
+    def confirm(self, context: bytes, index: int) -> list[Read]:
+        """The leader confirmed this round. Remove and return its QUORUM_ONLY reads; the others wait for `index`."""
         confirmed = self._rounds.get(context)
         if confirmed is None:
             self._late_answers += 1
-        if confirmed is not None and confirmed.index is None:
-            confirmed.index = index
-            self._unanswered -= 1
+        if confirmed is None or confirmed.index is not None:
+            return []
+        confirmed.index = index
+        self._unanswered -= 1
+        done = [read for read in confirmed.reads if read.kind == QUORUM_ONLY]
+        if done:
+            confirmed.reads = [read for read in confirmed.reads if read.kind != QUORUM_ONLY]
+        return done
 
     def take_ready(self, applied_index: int) -> list[Read]:
         """Remove and return the reads whose index is applied."""

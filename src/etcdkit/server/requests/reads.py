@@ -19,7 +19,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.metrics.histogram import observe_child
 from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
-from etcdkit.server.requests.read_index import Read, ReadQueue
+from etcdkit.server.requests.read_index import QUORUM_ONLY, Read, ReadQueue
 from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.responses import Responses
 from etcdkit.server.requests.sliced_reads import SlicedReads
@@ -99,9 +99,15 @@ class Reads:
         self._submit(Read(call_id, READ_INDEX, None, None), False)
         return await future
 
+    async def wait_quorum(self) -> None:
+        """Wait until a quorum confirms the leader. That needs no disk. Raise EtcdError."""
+        call_id, future = self._responses.own_future()
+        self._submit(Read(call_id, QUORUM_ONLY, None, None), False)
+        await future
+
     def _submit(self, read: Read, serializable: bool) -> None:
         times = self._responses.times
-        if times is not None and read.kind != READ_INDEX:
+        if times is not None and read.request is not None:
             times.begin(read.call_id, RANGE if read.kind == kinds.RANGE else READONLY_TXN)
         if self._responses.is_stopped:  # serializable ones too: after a failure, memory may be ahead of the disk
             self._responses.deliver([(read.call_id, Stopped())])
@@ -120,7 +126,8 @@ class Reads:
         return context
 
     def on_reads_confirmed(self, context: bytes, index: int) -> None:
-        self._queue.confirm(context, index)
+        for read in self._queue.confirm(context, index):
+            self._responses.deliver([(read.call_id, Answer(0, b""))])
         if self._queue.wants_round:
             self._raft_loop.schedule()
 

@@ -217,6 +217,10 @@ class Service:
         """Wait until everything committed before this call is applied here. Raise EtcdError."""
         return await self._reads.wait_linearizable()
 
+    async def wait_quorum(self) -> None:
+        """Wait until a quorum confirms the leader. That needs no disk. Raise EtcdError."""
+        await self._reads.wait_quorum()
+
     def _own_auth_info(self) -> AuthInfo | None:
         """Return the auth info for the member's own proposals: root. None while authentication is off."""
         return self._permissions.auth.own_auth_info

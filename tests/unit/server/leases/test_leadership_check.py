@@ -22,7 +22,12 @@ class Fixture:
         self.failures: list[BaseException] = []
         self.tasks = TaskOwner(self.failures.append)
         self.leadership_check = LeadershipCheck(
-            self.raft, confirm=self._confirm, clock=lambda: self.now, fresh_seconds=1.0, tasks=self.tasks
+            self.raft,
+            confirm=self._confirm,
+            wait_quorum=self._confirm,
+            clock=lambda: self.now,
+            fresh_seconds=1.0,
+            tasks=self.tasks,
         )
 
     def _confirm(self) -> Awaitable[None]:

@@ -39,7 +39,9 @@ def test_first_certain_then_caught_up_then_the_answer(tmp_path: Path) -> None:
         tasks = TaskOwner(failures.append)
         backend = Backend.open(tmp_path)
         lessor = Lessor(backend, ttl_seconds_min=2, clock=lambda: 100.0)
-        leadership_check = LeadershipCheck(view, confirm=confirmed, clock=lambda: 100.0, fresh_seconds=1.0, tasks=tasks)
+        leadership_check = LeadershipCheck(
+            view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 100.0, fresh_seconds=1.0, tasks=tasks
+        )
         apply_wait = ApplyWait(view)
         primary = LeasePrimary(lessor, leadership_check, apply_wait, lambda: 100.0)
         with pytest.raises(NotPrimary):
@@ -74,7 +76,9 @@ def test_keys_are_not_listed_while_a_later_entry_has_deleted_half_of_them(tmp_pa
     async def scenario() -> None:
         view, tasks = View(), TaskOwner(lambda error: None)
         view.is_leader, view.committed_index = True, 2
-        leadership_check = LeadershipCheck(view, confirm=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks)
+        leadership_check = LeadershipCheck(
+            view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks
+        )
         apply_wait = ApplyWait(view, seconds_max=600.0)
         primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
         listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
@@ -109,7 +113,9 @@ def test_keys_are_listed_although_one_write_in_slices_follows_another(tmp_path: 
     async def scenario() -> None:
         view, tasks = View(), TaskOwner(lambda error: None)
         view.is_leader, view.applied_index, view.committed_index = True, 2, 3
-        leadership_check = LeadershipCheck(view, confirm=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks)
+        leadership_check = LeadershipCheck(
+            view, confirm=confirmed, wait_quorum=confirmed, clock=lambda: 0.0, fresh_seconds=1.0, tasks=tasks
+        )
         apply_wait = ApplyWait(view, seconds_max=600.0)
         primary = LeasePrimary(machine.lessor, leadership_check, apply_wait, lambda: 0.0)
         listing = asyncio.ensure_future(primary.time_to_live(LeaseTimeToLiveRequest(ID=7, keys=True)))
@@ -139,7 +145,9 @@ def test_a_slow_round_serves_only_the_renewals_that_came_before_it(tmp_path, is_
     async def scenario():
         view, tasks, now, rounds = View(), TaskOwner(lambda error: None), 0.0, asyncio.Semaphore(0)
         view.is_leader, view.committed_index = True, 2
-        check = LeadershipCheck(view, confirm=rounds.acquire, clock=lambda: now, fresh_seconds=1.0, tasks=tasks)
+        check = LeadershipCheck(
+            view, confirm=rounds.acquire, wait_quorum=confirmed, clock=lambda: now, fresh_seconds=1.0, tasks=tasks
+        )
         primary = LeasePrimary(machine.lessor, check, ApplyWait(view), lambda: 0.0)
         before = asyncio.create_task(primary.renew(7))
         await until(lambda: check.next_round == 2)

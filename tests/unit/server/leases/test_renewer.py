@@ -85,7 +85,12 @@ class Fixture:
         self.confirmations = 0
         self.confirm_error: EtcdError | None = None
         leadership_check = LeadershipCheck(
-            self.view, confirm=self._confirm, clock=loop.time, fresh_seconds=LONG_SECONDS, tasks=self.tasks
+            self.view,
+            confirm=self._confirm,
+            wait_quorum=self._confirm,
+            clock=loop.time,
+            fresh_seconds=LONG_SECONDS,
+            tasks=self.tasks,
         )
         primary = LeasePrimary(self.lessor, leadership_check, ApplyWait(self.view), loop.time)
         forwarding = LeaseForwarding(self.view, fetch, clock=loop.time, timeout_seconds=timeout_seconds)
