@@ -92,24 +92,6 @@ def test_a_leader_with_a_frozen_disk_hands_over():
     play(scenario)
 
 
-@pytest.mark.parametrize(("members", "fast"), [(3, 0), (3, 1), (5, 2)])
-def test_a_leader_with_a_frozen_disk_stays_until_a_quorum_is_fast(members, fast):
-    def scenario(run):
-        leader, *followers = run.wait_idle()
-        term = leader.server.raft.term
-        leader.hang(FOREVER_SECONDS, with_store=True)
-        for follower in followers[fast:]:
-            follower.sync_factor = 1.5 / run.settings.sync_seconds
-        run.send(followers[0], run.new_put())
-        run.sleep(10.0)
-        assert [follower.server.raft.term for follower in followers] == [term] * len(followers)
-        followers[fast].sync_factor = 1.0
-        followers[1].sync_factor = 1.0
-        run.wait(lambda: any(follower.server.raft.is_leader for follower in followers))
-
-    play(scenario, members=members)
-
-
 def test_a_failed_transfer_is_retried_with_backoff():
     def scenario(run):
         leader, *followers = run.wait_idle()

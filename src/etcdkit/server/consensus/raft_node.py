@@ -24,11 +24,20 @@ from typing import Any
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Message, Snapshot
-from etcdkit.raft.constants import LEADER, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MSG_STORAGE_APPEND_RESP, MSG_VOTE
+from etcdkit.raft.constants import (
+    CANDIDATE,
+    LEADER,
+    LOCAL_APPEND_THREAD,
+    LOCAL_APPLY_THREAD,
+    MSG_STORAGE_APPEND_RESP,
+    MSG_VOTE,
+    MSG_VOTE_RESP,
+)
 from etcdkit.raft.rawnode import RawNode
 from etcdkit.raft.status import FullStatus
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.consensus.effects import Apply, Effects, Write
+from etcdkit.server.consensus.election_clock import ElectionClock
 
 
 class RaftNode:
@@ -40,6 +49,7 @@ class RaftNode:
         self._storage = storage
         self._written = hard_state  # as on disk, or in a write that was returned already
         self._leader_id = 0
+        self._election_clock = ElectionClock()
         self._durable_responses: list[Message] = []  # durable responses to peers: their writes are on disk
         self.applied_index = applied_index  # Invariant: <= committed_index, and only `applied` moves it.
 
@@ -154,7 +164,8 @@ class RaftNode:
         self._node.ask_all_again()
 
     def tick(self) -> None:
-        self._node.tick()
+        if self._election_clock.tick(has_leader=self._raft.leader_id != 0):
+            self._node.tick()
 
     def campaign(self) -> None:
         self._node.campaign()
@@ -164,11 +175,22 @@ class RaftNode:
 
     def step(self, message: Message) -> None:
         """Handle a peer's message. Raise RaftError if it cannot be handled; the caller may ignore that."""
+        if message.type == MSG_VOTE_RESP and not message.reject and self._has_abandoned(message.term):
+            self._election_clock.on_late_vote(message.term)
         self._node.step(message)
+
+    def _has_abandoned(self, election_term: int) -> bool:
+        raft = self._raft
+        return not raft.leader_id and (raft.role != CANDIDATE or raft.term > election_term)
 
     def transfer_leader(self, transferee: int) -> None:
         """Begin a leader transfer, or forward the request to the leader. Raft aborts it after an election timeout."""
         self._node.transfer_leader(transferee)
+
+    def prolong_transfer(self) -> None:
+        """Start the timeout of a leader transfer again. That also postpones the leader's next quorum check."""
+        if self._raft.transferee:
+            self._raft.election_elapsed = 0
 
     def report_unreachable(self, member_id: int) -> None:
         """A message to a peer was dropped: others in flight to it may be lost, too."""
@@ -190,6 +212,8 @@ class RaftNode:
             self._storage.apply_snapshot(write.snapshot)
         if write.entries:
             self._storage.append(write.entries)
+        if write is self._election_clock.vote_write:
+            self._election_clock.vote_write = None
         own_id = self._raft.id
         for response in write.responses:
             if response.to != own_id:
@@ -276,10 +300,12 @@ class RaftNode:
         return effects
 
     def _make_write(self, message: Message) -> Write:
-        must_sync = bool(message.entries) or message.snapshot is not None
-        hard_state = None
+        hard_state, changes_vote = None, False
         if message.term:
-            written = self._written
-            must_sync = must_sync or message.term != written.term or message.vote != written.vote
+            changes_vote = message.term != self._written.term or message.vote != self._written.vote
             self._written = hard_state = HardState(message.term, message.vote, message.commit)
-        return Write(message.entries, hard_state, message.snapshot, message.responses, must_sync)
+        must_sync = changes_vote or bool(message.entries) or message.snapshot is not None
+        write = Write(message.entries, hard_state, message.snapshot, message.responses, must_sync)
+        if changes_vote:
+            self._election_clock.vote_write = write
+        return write

@@ -115,7 +115,14 @@ class ClusterAdministration:
         )
         peers.report_to(self.failover, self.reconfiguration)
         self.leader_placement = LeaderPlacement(
-            environment, settings, self._membership, raft=raft, raft_loop=raft_loop, transfer=transfer, tasks=tasks
+            environment,
+            settings,
+            self._membership,
+            raft=raft,
+            raft_loop=raft_loop,
+            transfer=transfer,
+            wait_quorum=self._service.wait_quorum,
+            tasks=tasks,
         )
 
     def _watch_versions(self, environment: Environment, settings: ServerSettings, raft: RaftNode, peers: Peers) -> None:

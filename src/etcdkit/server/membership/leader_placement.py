@@ -23,6 +23,7 @@ In each case, the successor must pass `quorum_probe`. Failed probes and transfer
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from math import inf
 from typing import Final, Protocol
 
@@ -54,6 +55,8 @@ PAUSE_SECONDS_MAX: Final = 64.0
 # A probe costs only a write, so it is repeated sooner than a transfer.
 PROBE_PAUSE_SECONDS_FIRST: Final = 0.5
 PROBE_PAUSE_SECONDS_MAX: Final = 8.0
+# A successor writes the rest of the log, and then its new term; the voters write their votes.
+TRANSFER_WRITES: Final = 3
 # After so long without an attempt, the pause is short again.
 QUIET_SECONDS: Final = 300.0
 
@@ -118,6 +121,7 @@ class LeaderPlacement:
         raft: RaftNode,
         raft_loop: RaftLoop,
         transfer: LeaderTransfer,
+        wait_quorum: Callable[[], Awaitable[object]],
         tasks: TaskOwner,
     ) -> None:
         self._clock, self._fetch = environment.loop.time, environment.fetch
@@ -128,7 +132,12 @@ class LeaderPlacement:
         self._transfer = transfer
         self._tasks = tasks
         self._probe = QuorumProbe(
-            raft, raft_loop, clock=self._clock, election_timeout_seconds=settings.election_timeout_seconds
+            raft,
+            raft_loop,
+            clock=self._clock,
+            election_timeout_seconds=settings.election_timeout_seconds,
+            frozen_seconds=self._frozen_seconds,
+            wait_quorum=wait_quorum,
         )
         self._disk = DiskPace(raft_loop.writes, settings.slow_disk_handover_seconds or inf)
         self._written_index = 0
@@ -169,7 +178,10 @@ class LeaderPlacement:
         self._frozen_ticks = self._frozen_ticks + 1 if is_behind else 0
         self._written_index = raft.last_index
         if self._frozen_ticks >= raft.election_ticks and self._settings.fast_failover:
-            self._consider(FROZEN, "frozen disk", self._frozen_ticks * self._settings.tick_seconds)
+            self._consider(FROZEN, "frozen disk", self._frozen_seconds())
+
+    def _frozen_seconds(self) -> float:
+        return self._frozen_ticks * self._settings.tick_seconds
 
     def _consider(self, rank: int, reason: str, write_seconds: float | None) -> None:
         """`write_seconds` is the latency of this member's disk, if that is the reason."""
@@ -197,7 +209,7 @@ class LeaderPlacement:
         if rank >= SLOW:
             self._held_until = self._clock() + self._hold_seconds
             self._hold_seconds = min(2 * self._hold_seconds, HOLD_SECONDS_MAX)
-        await self._transfer.hand_over(successors)
+        await self._transfer.hand_over(successors, extra_seconds=TRANSFER_WRITES * self._probe.write_seconds)
         self._transfer_pause.begin(self._clock())
 
     async def _find_successors(self, rank: int, write_seconds: float | None) -> list[int]:

@@ -70,14 +70,17 @@ class LeaderTransfer:
             await self._wait_tick(give_up)
         self._log_finished(started)
 
-    async def hand_over(self, candidates: Sequence[int] = ()) -> None:
-        """Let one of `candidates` lead (default: any other voter), if this member leads. Failures are only logged."""
+    async def hand_over(self, candidates: Sequence[int] = (), *, extra_seconds: float = 0.0) -> None:
+        """Let one of `candidates` lead (default: any other voter), if this member leads. Failures are only logged.
+
+        Each candidate gets an election timeout, plus `extra_seconds`.
+        """
         if not self._raft.is_leader or len(voters_of(self._membership.get_members())) < 2:
             return
         if self._membership.is_removed(self._member_id):
             return  # the others ignore its messages, and elect a leader themselves
         try:
-            await self._try_each(candidates or self.rank_voters())
+            await self._try_each(candidates or self.rank_voters(), extra_seconds)
         except EtcdError as error:
             log_warn(
                 self._log,
@@ -99,13 +102,16 @@ class LeaderTransfer:
         else:
             await self.hand_over()
 
-    async def _try_each(self, candidates: Sequence[int]) -> None:
+    async def _try_each(self, candidates: Sequence[int], extra_seconds: float) -> None:
         """A voter may hang, or stop at the same time as this member. Raise EtcdError if none takes over."""
         started = self._loop.time()
         for transferee in candidates:
             self._begin(transferee)
+            prolong_until = self._loop.time() + extra_seconds
             while self._is_in_progress(transferee):
-                await self._wait_tick(started + self._timeout_seconds)
+                if self._loop.time() < prolong_until:
+                    self._raft.prolong_transfer()
+                await self._wait_tick(started + self._timeout_seconds + extra_seconds)
             if self._raft.is_leader:
                 continue
             if not self._raft.leader_id:
