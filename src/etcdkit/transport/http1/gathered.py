@@ -21,6 +21,7 @@ class Gathered:
         self._pieces: list[bytes] = []
         self._bytes = 0  # Length of `_pieces`. Invariant: below GATHERED_BYTES_MAX between calls.
         self.is_head_next = False
+        self.was_active = False  # Set by each write to the transport; the connection resets it.
 
     def write(self, piece: bytes) -> None:
         if not self._pieces:
@@ -37,6 +38,7 @@ class Gathered:
         """Write everything gathered so far. After the end of the connection it is dropped: uvloop would raise."""
         pieces, self._pieces, self._bytes = self._pieces, [], 0
         if pieces and not self._transport.is_closing():
+            self.was_active = True
             self._transport.write(b"".join(pieces))
 
     def close(self) -> None:

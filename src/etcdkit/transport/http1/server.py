@@ -18,8 +18,8 @@ Differences between uvicorn and Go's server that are corrected here
   * Everything written in one turn of the loop leaves in one write: a small response's body comes with its head.
   * Responses have a Date. Header names are written as Go writes them: scripts grep for `X-Etcd-Index`.
   * HTTP/1.0 has no chunks: a body of unknown length ends with the connection.
-  * A client that has shut down only its sending side still gets its response, if that takes no longer than a second.
-    After that it counts as gone: it looks the same as a client that has closed its socket.
+  * A client that has shut down only its sending side still gets its response. It counts as gone once there was nothing
+    to send for a second: without a write, it looks the same as a client that has closed its socket.
 
 uvicorn's other protocol, on h11, is not used: its patterns take quadratic time in the length of a header. One value of
 16 KB, blanks and a NUL, blocked the loop for seconds.
@@ -53,7 +53,7 @@ OVERHEAD_PER_BODY_BYTE: Final = 1
 PARSE_SECONDS_MAX: Final = 0.0005
 # Go's server keeps an idle connection for ever; uvicorn needs a number.
 KEEP_ALIVE_SECONDS: Final = 300
-# How long a client that has shut down its sending side may wait for its response.
+# How long a client that has shut down its sending side may wait for the next part of its response.
 HALF_CLOSED_SECONDS: Final = 1.0
 
 ANSWERS: Final = {
@@ -231,8 +231,18 @@ class GuardedHttp(HttpToolsProtocol):
         if is_due and not self._is_half_closed:
             self._is_half_closed = True
             self._plain_reply.on_finished = self._after_plain_reply
-            self._half_closed_timer = self.loop.call_later(HALF_CLOSED_SECONDS, self._out.close)
+            self._start_half_closed_timer()
         return is_due
+
+    def _start_half_closed_timer(self) -> None:
+        self._out.was_active = self.flow.write_paused
+        self._half_closed_timer = self.loop.call_later(HALF_CLOSED_SECONDS, self._close_if_idle)
+
+    def _close_if_idle(self) -> None:
+        if self._out.was_active:
+            self._start_half_closed_timer()
+        else:
+            self._out.close()
 
     def data_received(self, data: bytes) -> None:
         if self._plain_reply.is_open:

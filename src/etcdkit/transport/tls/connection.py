@@ -99,7 +99,7 @@ class TlsConnection(asyncio.Protocol, asyncio.Transport):
         self._incoming.write_eof()
         if self._app is not None:
             self._deliver()
-        return False
+        return self._has_ended and not self._is_closing  # The application still has something to send.
 
     def pause_writing(self) -> None:
         self._is_writing_paused = True

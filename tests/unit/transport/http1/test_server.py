@@ -65,6 +65,7 @@ class Clock:
         due = [handle for delay, handle in self._timers if delay <= seconds and not handle.cancelled()]
         for handle in due:
             handle._run()
+            handle.cancel()
 
 
 async def echo(scope: Scope, receive: Receive, send: Send) -> None:
@@ -247,6 +248,40 @@ def test_a_client_that_sends_no_more_is_not_waited_for_long() -> None:
         assert line.is_closed
 
     connected(test, wait)
+
+
+@pytest.mark.parametrize("is_reader_slow", [False, True])
+def test_a_half_closed_connection_stays_while_its_response_makes_progress(is_reader_slow: bool) -> None:
+    pieces: asyncio.Queue[bytes] = asyncio.Queue()
+
+    async def relay(scope: Scope, receive: Receive, send: Send) -> None:
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        for _ in range(3):
+            await send({"type": "http.response.body", "body": await pieces.get(), "more_body": True})
+            pieces.task_done()
+        while (await receive())["type"] != "http.disconnect":
+            pass
+
+    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
+        connection.data_received(post())
+        assert connection.eof_received()
+        for _ in range(3):
+            pieces.put_nowait(b"piece")
+            await pieces.join()
+            if is_reader_slow:
+                connection.pause_writing()
+                for _ in range(5):
+                    clock.let_pass(HALF_CLOSED_SECONDS)
+                connection.resume_writing()
+            clock.let_pass(HALF_CLOSED_SECONDS)
+            assert not line.is_closed
+        assert b"".join(line.written).count(b"piece") == 3
+
+        clock.let_pass(HALF_CLOSED_SECONDS)
+
+        assert line.is_closed
+
+    connected(test, relay)
 
 
 def test_half_a_request_is_not_waited_for() -> None:

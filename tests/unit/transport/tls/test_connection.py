@@ -256,6 +256,28 @@ def test_a_cut_that_came_while_the_reader_paused_is_told_after_what_came_before_
     uvloop.run(scenario())
 
 
+class StaysOpen(Echo):
+    def eof_received(self) -> bool:
+        super().eof_received()
+        return True
+
+
+def test_an_application_can_keep_a_half_closed_connection_open(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with secure(settings_of(tmp_path), make=StaysOpen) as made:
+            client = await made.client.connect("127.0.0.1", made.port, Silent)
+            client.transport.write(b"a")
+            await client.wait_received(1)
+
+            client.transport.close()  # close_notify, then FIN
+            await asyncio.wait_for(client.lost.wait(), PATIENCE_SECONDS)
+            await asyncio.sleep(0.1)
+
+            assert not made.served[0].transport.is_closing()
+
+    uvloop.run(scenario())
+
+
 def test_a_call_knows_the_clients_common_name(tmp_path: Path) -> None:
     async def scenario() -> None:
         loop = asyncio.get_running_loop()
