@@ -222,6 +222,7 @@ def start_reference_etcd(
     environment: Mapping[str, str] | None = None,
     wait: bool = True,
     is_forked: bool = True,
+    launcher: Sequence[str] = (),
 ) -> RunningEtcd:
     """Start a real etcd on loopback and wait until it is healthy.
 
@@ -239,6 +240,7 @@ def start_reference_etcd(
         directory = data_dir or tmp_path / f"{name}.etcd"
         listed = f"{name}={peer_url}" if initial_cluster is None else initial_cluster
         command = [
+            *launcher,
             str(executable),
             *member_flags(name, directory, client_url, peer_url, listed),
             *([f"--listen-client-urls={member_url}"] if is_proxied else []),
@@ -247,7 +249,7 @@ def start_reference_etcd(
         ]
         log_path = tmp_path / f"{name}.log"
         process: subprocess.Popen[bytes] | ForkedEtcd
-        if is_forked and executable == ours_binary("etcd") and not environment:
+        if is_forked and executable == ours_binary("etcd") and not environment and not launcher:
             process = ForkedEtcd(command, log_path)
         else:
             with log_path.open("ab") as log:

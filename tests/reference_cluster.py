@@ -29,6 +29,7 @@ from etcdkit.base.errors import EtcdError, RoleAlreadyExist, UserAlreadyExist
 from etcdkit.client.rpc import RpcClient, method
 from etcdkit.pb import rpc_pb2 as pb
 from tests.certificates import Tls, make_tls
+from tests.memory_limit import MemoryLimit, memory_limit
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
@@ -60,6 +61,7 @@ class ClusterMember:
         self.binary: Path | None = None
         self.flags: Sequence[str] = ()
         self.running: RunningEtcd | None = None
+        self.memory: MemoryLimit | None = None
         self._cluster = cluster
         self._ports = ports
         self._should_run = False
@@ -100,7 +102,10 @@ class ClusterMember:
             binary=self.binary,
             environment=cluster.environment,
             wait=wait,
+            launcher=self.memory.launcher if self.memory else (),
         )
+        if self.memory:
+            self.memory.follow(self.running.pid)
         self._should_run = True
 
     def stop(self) -> None:
@@ -145,6 +150,7 @@ class RunningCluster:
         self.password = ""  # of root, once authentication is on
         self.disk: SmallDisk | None = None
         self._data_dirs: dict[str, Path] = {}  # those on the small disk
+        self._memory: dict[str, MemoryLimit] = {}
         self._mounts = ExitStack()
         self._named_count = 0
 
@@ -173,7 +179,9 @@ class RunningCluster:
         name = f"m{self._named_count}"
         self._named_count += 1
         data_dir = self._data_dirs.get(name, self.folder / f"{name}.etcd")
-        return ClusterMember(self, name, ports or (free_port(), free_port()), data_dir)
+        member = ClusterMember(self, name, ports or (free_port(), free_port()), data_dir)
+        member.memory = self._memory.get(name)
+        return member
 
     def list_peers(self) -> str:
         """Return the members as --initial-cluster wants them."""
@@ -263,6 +271,15 @@ class RunningCluster:
         self.disk = self._mounts.enter_context(small_disk(self.folder / "disk", size_bytes))
         self._data_dirs[name] = self.disk.path / "data"
 
+    def set_limits(self, name: str, *, memory_bytes: int, disk_bytes: int) -> None:
+        """Limit a member that is created later. 0 is no limit."""
+        if memory_bytes:
+            self._memory[name] = self._mounts.enter_context(memory_limit(memory_bytes))
+        if disk_bytes:
+            in_memory = not (memory_bytes and self._memory[name].is_enforced)
+            disk = self._mounts.enter_context(small_disk(self.folder / f"{name}.disk", disk_bytes, in_memory=in_memory))
+            self._data_dirs[name] = disk.path / "data"
+
     def found(
         self, ports: Sequence[tuple[int, int] | None], programs: Sequence[tuple[Path | None, Sequence[str]]]
     ) -> None:
@@ -336,6 +353,8 @@ def start_reference_cluster(
     steady: bool = False,
     hung: str = "",
     small_disk: tuple[str, int] | None = None,
+    memory_bytes: int = 0,
+    disk_bytes: int = 0,
 ) -> RunningCluster:
     """Start a new cluster and wait until every member serves.
 
@@ -347,6 +366,7 @@ def start_reference_cluster(
                  election. The shortest lease then lasts 6 s, and upstream members are killed at the end
     hung         the name of a member that is paused once all serve; it may have been the leader
     small_disk   the name of a member, and the size in bytes of the disk with its data: `cluster.disk`
+    memory_bytes the memory limit of each member: `member.memory`. `disk_bytes` gives each a small disk of its own
     """
     chosen = make_tls(tmp_path) if tls is True else tls or None
     cluster = RunningCluster(tmp_path, token=cluster_token, tls=chosen, password=password, environment=environment)
@@ -357,6 +377,8 @@ def start_reference_cluster(
     ]
     with ExitStack() as on_failure:
         on_failure.enter_context(cluster)
+        for number in range(size):
+            cluster.set_limits(f"m{number}", memory_bytes=memory_bytes, disk_bytes=disk_bytes)
         if small_disk:
             cluster.mount_small_disk(*small_disk)
         cluster.found(ports or [None] * size, programs)

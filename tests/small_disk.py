@@ -43,12 +43,19 @@ class SmallDisk:
 
 
 @contextmanager
-def small_disk(mount_point, size_bytes):
-    """The disk ends with the process that holds the namespace: when its standard input closes."""
+def small_disk(mount_point, size_bytes, *, in_memory=True):
+    """The disk ends with the process that holds the namespace: when its standard input closes.
+
+    A cgroup counts the files of a tmpfs as memory. Without `in_memory`, the disk is an ext4 image, which needs root.
+    """
     need_namespaces()
     mount_point.mkdir()
-    script = f'mount -t tmpfs -o size={size_bytes},mode=700 tmpfs "$0" && cd "$0" && echo && read wait'
-    command = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, mount_point]
+    if in_memory:
+        user, mount = ["--user", "--map-root-user"], f'mount -t tmpfs -o size={size_bytes},mode=700 tmpfs "$0"'
+    else:
+        create = f'truncate -s {size_bytes} "$0.img" && mkfs.ext4 -q -m 0 -T largefile "$0.img"'
+        user, mount = [], f'{create} && mount -o loop "$0.img" "$0" && rm "$0.img"'
+    command = ["unshare", *user, "--mount", "sh", "-c", f'{mount} && cd "$0" && echo && read wait', mount_point]
     holder = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         assert holder.stdout.readline() == b"\n"

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from benchmarks.children import Children
 from benchmarks.full_size.deployment import Node
 from benchmarks.process import INTERRUPTS, BenchError, cpu_seconds_of, memory_of
 
@@ -27,7 +28,7 @@ class Usage:
         self.cpu_seconds = 0.0
         self._nodes = nodes
         self._cpu_by_pid: dict[int, float] = {}
-        self._parents: dict[int, int] = {}  # not every kernel lists the children of a process
+        self._children = Children()
         self._is_over = threading.Event()
         self._thread = threading.Thread(target=self._run)
 
@@ -54,28 +55,10 @@ class Usage:
             if process is None:
                 continue
             with suppress(OSError, KeyError, BenchError):  # a process has just exited
-                pids = [process.pid, *self._find_children(process.pid)]
+                pids = [process.pid, *self._children.find(process.pid)]
                 self._cpu_by_pid.update({pid: cpu_seconds_of(pid) for pid in pids})
                 self.disk_mib = max(self.disk_mib, disk_bytes(node.data, process.pid) / MIB)
                 self.anonymous_mib = max(self.anonymous_mib, sum(memory_of(pid).anonymous_mib for pid in pids))
-
-    def _find_children(self, pid: int) -> list[int]:
-        """Return the children that run a program of their own. Until then, a child reports its parent's memory."""
-        running = [int(name) for name in os.listdir("/proc") if name.isdigit()]
-        self._parents = {one: self._parents[one] if one in self._parents else _parent_of(one) for one in running}
-        children = [one for one in running if self._parents[one] == pid]
-        return [child for child in children if _command_of(child) not in (_command_of(pid), b"")]
-
-
-def _parent_of(pid: int) -> int:
-    try:
-        return int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
-    except OSError:
-        return 0
-
-
-def _command_of(pid: int) -> bytes:
-    return Path(f"/proc/{pid}/cmdline").read_bytes()
 
 
 def disk_bytes(folder: Path, pid: int) -> int:

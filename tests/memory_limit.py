@@ -1,0 +1,73 @@
+"""A memory limit for a process and its children: a cgroup below that of the test, and samples of their memory.
+
+The group needs root and cgroup v1. Without it, nothing is killed, and only `peak_bytes` shows an excess.
+"""
+
+import re
+import tempfile
+import threading
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from benchmarks.children import Children
+from benchmarks.process import BenchError, memory_of
+from tests.patience import wait_until
+
+SAMPLE_SECONDS = 0.05
+
+
+class MemoryLimit:
+    def __init__(self, group):
+        self.peak_bytes = 0  # anonymous memory; the kernel can reclaim the pages of files
+        self.is_enforced = group is not None
+        # Put it before a command. The process must start inside the group, where it reads its limit.
+        self.launcher = ["sh", "-c", 'echo 0 >"$0/cgroup.procs" && exec "$@"', str(group)] if group else []
+        self._group = group
+        self._pid = None
+
+    def follow(self, pid):
+        """Sample this process from now on."""
+        self._pid = pid
+
+    @property
+    def kills(self):
+        if not self.is_enforced:
+            return 0
+        return int(re.search(r"oom_kill (\d+)", (self._group / "memory.oom_control").read_text())[1])
+
+    def sample_until(self, ending):
+        children = Children()
+        while not ending.wait(SAMPLE_SECONDS):
+            if pid := self._pid:
+                with suppress(OSError, KeyError, BenchError):  # a process has just exited
+                    total_mib = sum(memory_of(each).anonymous_mib for each in (pid, *children.find(pid)))
+                    self.peak_bytes = max(self.peak_bytes, int(total_mib * 2**20))
+
+
+def _create_group(size_bytes):
+    own = re.search(r":memory:(.*)", Path("/proc/self/cgroup").read_text())
+    if not own:
+        return None
+    try:
+        group = Path(tempfile.mkdtemp(prefix="etcdkit-", dir=f"/sys/fs/cgroup/memory{own[1]}"))
+    except OSError:
+        return None
+    (group / "memory.limit_in_bytes").write_text(str(size_bytes))
+    (group / "memory.swappiness").write_text("0")
+    return group
+
+
+@contextmanager
+def memory_limit(size_bytes):
+    """End the processes before the block ends."""
+    group, ending = _create_group(size_bytes), threading.Event()
+    limit = MemoryLimit(group)
+    sampler = threading.Thread(target=limit.sample_until, args=[ending])
+    sampler.start()
+    try:
+        yield limit
+    finally:
+        ending.set()
+        sampler.join()
+        if group:
+            wait_until(lambda: group.rmdir() is None, f"the processes in {group} to exit", ignoring=OSError)
