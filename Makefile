@@ -8,6 +8,7 @@ SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
 # The releases to which a rollback is tested.
+RELEASE_0_5_0 = 92a889b3
 RELEASE_0_4_1 = 1663e98c
 RELEASE_0_3_0 = 98d4c3d0
 UNIT_TESTS = tests/unit --part=unit
@@ -72,7 +73,8 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
 	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && \
 	ETCDKIT_OLD_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_3_0))" && \
-	export ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && \
+	ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))" && \
+	export ETCDKIT_PREVIOUS_RELEASE_BIN ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && \
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
@@ -104,9 +106,10 @@ sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, 
 crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
 	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/disk/test_crash.py
 
-soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade or FORM=upstream mixes members
+soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade, upstream or tight; needs Go
+	@tools/build_etcd.sh 3.7.4
 	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.36
-	$(if $(filter upgrade,$(FORM)),ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))") \
+	$(if $(filter upgrade,$(FORM)),ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))") \
 	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
 	.venv/bin/python -m pytest -s -rs tests/soak/test_soak.py $(ARGS)
 

@@ -16,7 +16,7 @@ from typing import Final, NoReturn
 
 import pytest
 
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
 from tests.reference import REPOSITORY
 
 MUST_HAVE: Final = "ETCDKIT_MUST_HAVE"
@@ -70,6 +70,20 @@ def go_etcd(version: str) -> Path:
     return folder
 
 
+def build_go_program(name: str, folder: Path) -> Path:
+    """Build it in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
+    need_program("go")
+    source, program = Path(__file__).parent / f"programs/{name}.go", folder / name
+    subprocess.run(
+        ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, source],
+        cwd=go_etcd("3.7.4") / "source",
+        env={**os.environ, "CGO_ENABLED": "0"},
+        timeout=INSTALL_SECONDS,
+        check=True,
+    )
+    return program
+
+
 def need_namespaces() -> None:
     """Skip the test if this user may not create user, network, mount and process namespaces."""
     if not has_namespaces():
@@ -96,7 +110,11 @@ def _runs(command: Sequence[str]) -> bool:
 
 def released_etcd(release: str = "0.4.1") -> Path:
     """Return the `etcd` of an earlier etcdkit release, or skip the test."""
-    variable = {"0.4.1": "ETCDKIT_RELEASE_BIN", "0.3.0": "ETCDKIT_OLD_RELEASE_BIN"}[release]
+    variable = {
+        "0.5.0": "ETCDKIT_PREVIOUS_RELEASE_BIN",
+        "0.4.1": "ETCDKIT_RELEASE_BIN",
+        "0.3.0": "ETCDKIT_OLD_RELEASE_BIN",
+    }[release]
     folder = os.environ.get(variable)
     if not folder:
         pytest.skip(f"{variable} does not name the programs of etcdkit {release}; `make test-rest` sets it")

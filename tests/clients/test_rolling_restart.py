@@ -10,14 +10,13 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 
 from etcdkit import AsyncClient, Client
-from tests.clients.machine import go_etcd
+from tests.clients.machine import build_go_program
 from tests.ours import ours_binary
-from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS, wait_until
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
 
 ROUNDS = int(os.environ.get("ETCDKIT_RESTART_ROUNDS", "1"))
@@ -28,16 +27,7 @@ PAUSE_SECONDS = 0.005
 
 @pytest.fixture
 def go_load(tmp_path):
-    """Built in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
-    source, program = Path(__file__).parent / "programs/steady_load.go", tmp_path / "steady_load"
-    subprocess.run(
-        ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, source],
-        cwd=go_etcd("3.7.4") / "source",
-        env={**os.environ, "CGO_ENABLED": "0"},
-        timeout=INSTALL_SECONDS,
-        check=True,
-    )
-    return program
+    return build_go_program("steady_load", tmp_path)
 
 
 def write(client, lease, ending):

@@ -1,7 +1,9 @@
 """The campaign's cluster with TLS and a password, on disks and links that can become slow."""
 
 import asyncio
+import time
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from pathlib import Path
 
 from etcdkit.base.errors import EtcdError
@@ -19,6 +21,8 @@ PASSWORD = "secret"
 FLAGS = ("--enable-v2=true", "--snapshot-count=2000")
 # More than a member's own limit for a request, so that its answer arrives.
 CALL_SECONDS = 15.0
+# The soak's `Availability`, which also counts the errors that `retry` hides from its caller.
+MEASURING = ContextVar("measuring", default=None)
 
 
 class TlsLinks(Links):
@@ -72,6 +76,14 @@ class SoakBoard(Board):
         options = {"dial_timeout": CALL_SECONDS, "command_timeout": CALL_SECONDS} | options
         return AsyncRpcClient(urls, ssl_context=self._context, user=ROOT, password=PASSWORD.encode(), **options)
 
+    async def read_term(self):
+        """Return the highest term. All members must run."""
+        terms = []
+        for number in range(self.size):
+            async with self.client(number) as client:
+                terms.append((await retry(client.maintenance.status)).raftTerm)
+        return max(terms)
+
     def ours(self):
         """Return the members that run the code under test."""
         return [number for number, member in enumerate(self.members) if member.is_ours]
@@ -83,7 +95,7 @@ class SoakBoard(Board):
 
 
 @asynccontextmanager
-async def running_soak_board(folder, binaries):
+async def running_soak_board(folder, binaries, flags=(), **limits):
     listen_ports, proxy_ports = ([free_port() for _ in binaries] for _ in range(2))
     links = TlsLinks(listen_ports, proxy_ports)
     await links.start()
@@ -95,11 +107,12 @@ async def running_soak_board(folder, binaries):
             len(binaries),
             ports=[(free_port(), port) for port in proxy_ports],
             binaries=binaries,
-            flags=FLAGS,
+            flags=[*FLAGS, *flags],
             own_flags=[[f"--listen-peer-urls=https://127.0.0.1:{port}"] for port in listen_ports],
             environment=changing_disk(folder) | {"PYTHONPATH": str(Path(__file__).with_name("site"))},
             tls=True,
             password=PASSWORD,
+            **limits,
         )
         try:
             ids = await asyncio.to_thread(cluster.member_ids)
@@ -118,11 +131,14 @@ async def retry(call, *arguments, done_if=(), **options):
     """Repeat an idempotent call until it succeeds. An error in `done_if` shows that an earlier attempt did."""
     deadline = asyncio.get_running_loop().time() + PATIENCE_SECONDS
     while True:
+        began_at = time.monotonic()
         try:
             return await call(*arguments, **options)
         except done_if:
             return None
-        except EtcdError:
+        except EtcdError as error:
+            if availability := MEASURING.get():
+                availability.fail(call.__name__, error, began_at)
             if asyncio.get_running_loop().time() > deadline:
                 raise
         await asyncio.sleep(0.2)

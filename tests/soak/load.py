@@ -1,4 +1,4 @@
-"""The clients of the soak. A request may fail while a member restarts; an answer may never be wrong."""
+"""The clients of the soak. Each failed request is counted, and an answer may never be wrong."""
 
 import asyncio
 import http.client
@@ -17,11 +17,14 @@ WRITERS_PER_MEMBER = 2
 KEYS_PER_WRITER = 50
 BULK = NUMBERED + b"bulk/"
 VALUE_BYTES_MAX = 1_000_000
+V2_ERRORS = (OSError, http.client.HTTPException)
 
 
 class Load:
-    def __init__(self, board, ledger, chance):
+    def __init__(self, board, ledger, availability, chance):
         self.board, self.ledger, self.chance = board, ledger, chance
+        self.availability = availability
+        self.go_watched = 1  # the last revision that the Go client's watch has reported
         self.pause_seconds = PAUSE_SECONDS  # between two requests of a client
         self.is_idle = False
         self.is_stopping = False
@@ -44,6 +47,7 @@ class Load:
         """Return whether to send another request."""
         await asyncio.sleep(self.chance.uniform(0, 2 * pauses * self.pause_seconds))
         while self.is_idle:
+            self.availability.skip_idle_time()
             await asyncio.sleep(PAUSE_SECONDS)
         return not self.is_stopping
 
@@ -53,14 +57,26 @@ class Load:
             while True:
                 request = watch_request(b"\0", range_end=b"\0", start_revision=self.ledger.watched[member] + 1)
                 with suppress(EtcdError), closing(client.watch(request)) as watcher:
-                    async for response in watcher:
-                        assert not response.compact_revision, f"m{member} has compacted unread events"
-                        self.ledger.report(member, response.events)
+                    await self._read_events(member, watcher)
                 await asyncio.sleep(PAUSE_SECONDS)
+
+    async def _read_events(self, member, watcher):
+        while True:
+            with self.availability.counting("watch"):
+                if (response := await watcher.read()) is None:
+                    raise EtcdError("the watch has ended")
+            assert not response.compact_revision, f"m{member} has compacted unread events"
+            self.ledger.report(member, response.events)
+            if response.events:
+                self.availability.succeed("watch event")
+
+    async def _count(self, operation, call):
+        with self.availability.counting(operation):
+            return await call
 
     async def _put(self, client, key, size):
         value = self.ledger.new_value(self._noise[:size])
-        revision = (await client.kv.put(key, value)).header.revision
+        revision = (await self._count("put", client.kv.put(key, value))).header.revision
         self.ledger.acknowledge(value, revision)
         return revision, value
 
@@ -71,7 +87,7 @@ class Load:
                 key = NUMBERED + b"%d/%d/%d" % (member, writer, self.chance.randrange(KEYS_PER_WRITER))
                 with suppress(EtcdError):
                     revision, value = await self._put(client, key, int(10 ** self.chance.uniform(2, 4)))
-                    [found] = (await reader.kv.get(key)).kvs
+                    [found] = (await self._count("read", reader.kv.get(key))).kvs
                     # A put that timed out earlier may have been applied since.
                     assert found.value == value or found.mod_revision > revision, f"a stale read of {key}"
                     self.ledger.counts["reads"] += 1
@@ -91,7 +107,7 @@ class Load:
                         self.bulk_bytes += size
                     elif sizes and not self.bulk_bytes_wanted:
                         key = self.chance.choice(list(sizes))
-                        await client.kv.delete(key)
+                        await self._count("delete", client.kv.delete(key))
                         self.bulk_bytes -= sizes.pop(key)
 
     async def _use_leases(self, member):
@@ -100,21 +116,23 @@ class Load:
             while await self.wait_turn():
                 with suppress(EtcdError):
                     asked_at = time.monotonic()
-                    lease = await client.lease.grant(self.chance.randint(2, 8))
+                    lease = await self._count("grant", client.lease.grant(self.chance.randint(2, 8)))
                     key = b"leased/%x" % lease.ID
                     self.ledger.promise(key, asked_at + lease.TTL)
-                    await client.kv.put(key, lease=lease.ID)
+                    await self._count("put", client.kv.put(key, lease=lease.ID))
                     for _ in range(self.chance.randint(1, 5)):
                         await asyncio.sleep(self.chance.random())
                         asked_at = time.monotonic()
-                        renewed = await client.lease.keep_alive_once(lease.ID, timeout=CALL_SECONDS)
+                        with self.availability.counting("keep-alive"):
+                            renewed = await client.lease.keep_alive_once(lease.ID, timeout=CALL_SECONDS)
                         self.ledger.promise(key, asked_at + renewed.TTL)
                     self.ledger.counts["leases"] += 1
 
     async def _count_in_v2(self):
         while await self.wait_turn(10):
-            with suppress(OSError, http.client.HTTPException):
-                await asyncio.to_thread(self.increment_v2, self.chance.randrange(self.board.size))
+            with suppress(*V2_ERRORS), self.availability.counting("v2", V2_ERRORS):
+                if not await asyncio.to_thread(self.increment_v2, self.chance.randrange(self.board.size)):
+                    raise http.client.HTTPException("an error status")
 
     def increment_v2(self, member):
         """Return whether it succeeded. The compare keeps a late request from setting the counter back."""

@@ -5,9 +5,10 @@ key that the second call holds.
 """
 
 import asyncio
+import time
 from contextlib import AsyncExitStack, suppress
 
-from etcdkit.base.errors import EtcdError, LeaseNotFound
+from etcdkit.base.errors import DEADLINE_EXCEEDED, EtcdError, LeaseNotFound
 from etcdkit.client.rpc.method import method_of
 from etcdkit.pb.v3lock_pb2 import LockRequest, LockResponse
 from tests.soak.cluster import retry
@@ -53,9 +54,12 @@ async def contend(load, lock):
             if not board.ours():
                 await asyncio.sleep(1)
                 continue
+            began_at = time.monotonic()
             try:
                 await lock.acquire(direct[chance.choice(board.ours())], lease, chance.uniform(0.05, 1.5))
-            except EtcdError:
+            except EtcdError as error:
+                if error.code != DEADLINE_EXCEEDED:  # the short timeout is intended
+                    load.availability.fail("lock", error, began_at)
                 load.ledger.counts["repeated lock calls"] += 1
                 continue
             await asyncio.sleep(chance.uniform(0, 0.6))

@@ -9,7 +9,8 @@ from contextlib import suppress
 
 from etcdkit.base.errors import Compacted, EtcdError, MemberNotFound, MemberNotLearner, PeerURLExist
 from tests.ours import ours_binary
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, until
+from tests.soak.availability import NO_FAULT, Bound
 from tests.soak.cluster import retry, run
 from tests.soak.load import PAUSE_SECONDS
 from tests.soak.locks import give_up_at_a_disconnected_member
@@ -21,6 +22,12 @@ SLOW_READER_SECONDS = 35
 # Long enough for a member to react to slow links; then the requests are counted.
 REACTION_SECONDS = 8
 OUTAGE_SECONDS_MAX = 60
+# A request that a failed leader has lost times out after 7 s. The elections: a transfer to the victim, the failover,
+# and one split vote.
+MEMBER_DOWN = Bound(outage_seconds=10, elections=3)
+SLOW = Bound(outage_seconds=10, elections=0)
+# Requests time out, but the leader must stay: these disks are too slow for an election.
+VERY_SLOW = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
 
 
 class Routine:
@@ -46,6 +53,12 @@ class Routine:
         while True:
             yield from self.chance.sample(self.steps, len(self.steps))
 
+    async def begin(self, name, bound=NO_FAULT):
+        """Measure a new step. The last one lasts until the clients are served, so it gets the whole of its outage."""
+        availability, now = self.load.availability, time.monotonic()
+        await until(lambda: availability.has_served_since(now))
+        availability.begin(name, bound, await self.board.read_term())
+
     def _choose_victim(self):
         return self.chance.choice([number for number in range(self.board.size) if number != ELDER])
 
@@ -61,7 +74,7 @@ class Routine:
 
     async def compact(self, *numbers):
         """Only what every watch has read."""
-        revision = min(self.ledger.watched)
+        revision = min(*self.ledger.watched, self.load.go_watched)
         async with self.board.client(*numbers) as client:
             await retry(client.kv.compact, revision, physical=True, done_if=Compacted)
 
@@ -70,6 +83,19 @@ class Routine:
         async with self.board.client(number) as client:
             await retry(client.kv.get, b"logged in")
             await client.maintenance.defragment(timeout=PATIENCE_SECONDS)
+
+    async def overlap_maintenance(self):
+        """Scripts that do not know of each other work on one member."""
+        number = self.chance.randrange(self.board.size)
+        kinds = [self.compact, self.defragment, self._read_snapshot, self._hash]
+        async with asyncio.TaskGroup() as tasks:
+            for task in self.chance.sample(kinds, self.chance.randint(2, len(kinds))):
+                tasks.create_task(task(number))
+                await asyncio.sleep(self.chance.random())
+
+    async def _hash(self, number):
+        async with self.board.client(number) as client:
+            await retry(client.maintenance.hash_kv, 0, timeout=PATIENCE_SECONDS, done_if=Compacted)
 
     async def compare_hashes(self):
         """Return whether it was possible: a member may still be compacting."""
@@ -92,6 +118,7 @@ class Routine:
 
     async def restart(self, number, binary=None):
         board = self.board
+        await self.begin("fault: restart", MEMBER_DOWN)
         if self.chance.random() < 0.5:
             await self._move_leader(number)
         member = board.members[number]
@@ -132,22 +159,27 @@ class Routine:
 
     async def restart_after_a_slow_snapshot(self):
         """While the reader lasts, the member cannot reuse any page."""
-        number, digest, last = self._choose_victim(), hashlib.sha256(), b""
+        number = self._choose_victim()
+        await self._read_snapshot(number, SLOW_READER_SECONDS)
+        await self.restart(number)
+
+    async def _read_snapshot(self, number, slow_seconds=0):
+        digest, last = hashlib.sha256(), b""
         async with self.board.client(number) as client:
             await retry(client.kv.get, b"logged in")
-            slow_until = time.monotonic() + SLOW_READER_SECONDS
+            slow_until = time.monotonic() + slow_seconds
             async for response in client.maintenance.snapshot():
                 digest.update(last)
                 last = response.blob
                 if time.monotonic() < slow_until:
                     await asyncio.sleep(len(last) / 200_000)
         assert digest.digest() == last, "the snapshot does not match its hash"
-        await self.restart(number)
 
     async def replace(self):
         """A new machine with the old address joins as a learner."""
         board, number = self.board, self._choose_victim()
         member = board.members[number]
+        await self.begin("fault: replacement", MEMBER_DOWN)
         await board.stop(number)
         async with board.client(*set(range(board.size)) - {number}) as client:
             await retry(client.cluster.member_remove, board.ids[number], done_if=MemberNotFound)
@@ -172,30 +204,33 @@ class Routine:
     async def disconnect_the_leader(self):
         if len(self.board.ours()) > 1:
             victim, other = self.chance.sample(self.board.ours(), 2)
+            await self.begin("fault: disconnection", MEMBER_DOWN)
             await self._move_leader(victim)
             await give_up_at_a_disconnected_member(self.board, victim, other)
 
     async def slow_disks(self):
         """Shared storage degrades until a sync takes longer than an election. The leader's disk is the slowest."""
+        await self.begin("fault: slow disks", SLOW)
         self.board.set_sync_ms(200)
         await self._expect_service("slow disks", 2)
-        if self.board.ours():  # 0.4 gives up its leader here
-            leader = await self.board.find_leader()
-            self.load.is_idle = True  # under load, no follower catches up, so a harmful leader transfer would fail
-            async with self.board.client(leader) as client:
-                await retry(client.kv.get, b"logged in")
-                self.board.set_sync_ms(1500)
-                self.board.set_sync_ms(3000, leader)
-                for _ in range(6):
-                    with suppress(EtcdError):
-                        await client.kv.put(b"slow")
-                    await asyncio.sleep(2)
-            self.load.is_idle = False
-            await self._expect_service("very slow disks", 0)
+        await self.begin("fault: very slow disks", VERY_SLOW)
+        leader = await self.board.find_leader()
+        self.load.is_idle = True  # under load, no follower catches up, so a harmful leader transfer would fail
+        async with self.board.client(leader) as client:
+            await retry(client.kv.get, b"logged in")
+            self.board.set_sync_ms(1500)
+            self.board.set_sync_ms(3000, leader)
+            for _ in range(6):
+                with suppress(EtcdError):
+                    await client.kv.put(b"slow")
+                await asyncio.sleep(2)
+        self.load.is_idle = False
+        await self._expect_service("very slow disks", 0)
         self.board.set_sync_ms(0)
         await self.board.wait_serving()
 
     async def slow_links(self):
+        await self.begin("fault: slow links", SLOW)
         self.board.links.delay_seconds = 0.02
         await self._expect_service("slow links", REACTION_SECONDS)
         self.board.links.delay_seconds = 0

@@ -5,6 +5,9 @@ ETCDKIT_SOAK_MINUTES sets the duration, ETCDKIT_SOAK_SEED the order of the work,
     ours        three of ours
     upgrade     three of the previous release, which are upgraded midway
     upstream    two of ours, and one of upstream 3.5
+    tight       three of ours, with little memory, disk and quota, and with maintenance that overlaps
+
+Availability depends on the machine. Without a duration, the run is one test among many, and only reports it.
 """
 
 import asyncio
@@ -14,18 +17,21 @@ import time
 
 import pytest
 
-from tests.clients.machine import go_etcd, released_etcd
+from tests.clients.machine import build_go_program, go_etcd, released_etcd
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, until, wait_until
-from tests.soak import usage
+from tests.soak import limits, usage
+from tests.soak.availability import Availability
 from tests.soak.backups import check_last_backup, running_archiver
-from tests.soak.cluster import retry, running_soak_board
+from tests.soak.cluster import MEASURING, retry, running_soak_board
+from tests.soak.go_load import GoLoad
 from tests.soak.ledger import Ledger
 from tests.soak.load import Load
 from tests.soak.locks import Lock, contend
 from tests.soak.routine import ELDER, Routine
 
 MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 3)
+HAS_THE_MACHINE = "ETCDKIT_SOAK_MINUTES" in os.environ
 FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"
 SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or 1)
 # In each wave the store grows to the peak, and shrinks again.
@@ -39,50 +45,69 @@ ALARMS = ("Traceback", "failed to scrub", "self-repair: ")
 @pytest.mark.timeout(MINUTES * 60 + 1200)
 def test_a_cluster_grows_old(tmp_path, caplog):
     caplog.set_level("ERROR", "etcdkit.client")  # it warns of each cancelled call
-    assert FORM in ("ours", "upgrade", "upstream"), f"there is no form {FORM!r}"
-    first = released_etcd() if FORM == "upgrade" else ours_binary("etcd")
+    assert FORM in ("ours", "upgrade", "upstream", "tight"), f"there is no form {FORM!r}"
+    first = released_etcd("0.5.0") if FORM == "upgrade" else ours_binary("etcd")
     upstream = go_etcd("3.5.36") / "etcd" if FORM == "upstream" else None
+    options = limits.tight_options(PEAK_BYTES) if FORM == "tight" else {}
+    go_program = build_go_program("paced_load", tmp_path)
     print(f"\nsoak: {FORM}, {MINUTES:g} minutes, seed {SEED}, in {tmp_path}")
 
     async def soak():
-        async with running_soak_board(tmp_path, [first, first, upstream or first]) as board:
+        async with running_soak_board(tmp_path, [first, first, upstream or first], **options) as board:
             with running_archiver(board.cluster) as archiver:
-                await Soak(board, upstream).run(archiver)
+                await Soak(board, upstream, await board.read_term()).run(archiver, go_program)
 
     asyncio.run(soak())
 
 
 class Soak:
-    def __init__(self, board, upstream):
+    def __init__(self, board, upstream, term):
         self.board = board
         self.ledger = Ledger(board.size)
-        self.load = Load(board, self.ledger, random.Random(SEED))
+        self.availability = Availability(term)
+        self.load = Load(board, self.ledger, self.availability, random.Random(SEED))
         self.routine = Routine(self.load, upstream, random.Random(SEED))
+        if FORM == "tight":
+            self.routine.steps += [self.routine.overlap_maintenance] * 4
+        self._limited = [member for member in board.members if member.memory]
         self._steps = self.routine.shuffled()
         self._steps_left = set(self.routine.steps)
         self._samples = []
         self._began_at = time.monotonic()
 
-    async def run(self, archiver):
+    async def run(self, archiver, go_program):
+        MEASURING.set(self.availability)
         async with asyncio.TaskGroup() as tasks:
             observers = [self._supervise(), *map(self.load.watch, range(self.board.size))]
             observing = [tasks.create_task(each) for each in observers]
-            async with asyncio.TaskGroup() as clients:
-                lock = Lock(b"locks/contended")
-                for client in [*self.load.clients(), *(contend(self.load, lock) for _ in range(3))]:
-                    clients.create_task(client)
-                for wave in range(WAVES):
-                    await self._run_wave(wave)
-                self.load.is_stopping = True
+            try:
+                await self._run_load(go_program)
+            finally:
+                violations = self.availability.find_violations()
+                print(self.availability.report(), *map(limits.describe_memory, self._limited), *violations, sep="\n")
             await self._wait_settled()
             await check_last_backup(archiver, self.board.folder, self.ledger)
             await self._restart_all_and_compare()
             for task in observing:
                 task.cancel()
         self._check_logs()
+        assert not limits.find_violations(self._limited)
+        if HAS_THE_MACHINE:
+            assert not violations
         counts = self.ledger.counts
-        assert all(counts[kind] for kind in ("puts", "leases", "locks", "repeated lock calls", "v2 writes")), counts
+        for kind in ("puts", "leases", "locks", "repeated lock calls", "v2 writes", "Go calls"):
+            assert counts[kind], counts
         self._say("passed: " + ", ".join(f"{count} {kind}" for kind, count in sorted(counts.items())))
+
+    async def _run_load(self, go_program):
+        lock, go_load = Lock(b"locks/contended"), GoLoad(self.load, go_program, self.board.members[ELDER])
+        async with asyncio.TaskGroup() as clients:
+            for client in [*self.load.clients(), go_load.run(), *(contend(self.load, lock) for _ in range(3))]:
+                clients.create_task(client)
+            for wave in range(WAVES):
+                await self._run_wave(wave)
+            self.availability.end(await self.board.read_term())
+            self.load.is_stopping = True
 
     def _elapsed(self):
         return time.monotonic() - self._began_at
@@ -97,10 +122,13 @@ class Soak:
             await asyncio.sleep(0.5)
 
     async def _do(self, step):
-        self._say(step.__name__.replace("_", " "))
+        name = step.__name__.replace("_", " ")
+        self._say(name)
         self._steps_left.discard(step)
+        await self.routine.begin(name)
         await step()
         await asyncio.sleep(2)
+        await self.routine.begin("between steps")
 
     async def _run_wave(self, wave):
         load, wave_seconds, is_last = self.load, MINUTES * 60 / WAVES, wave == WAVES - 1
@@ -123,6 +151,7 @@ class Soak:
         await until(lambda: self.load.bulk_bytes >= size)
 
     async def _check_usage(self, is_last):
+        await self.routine.begin("shrink")
         await self._wait_watched()
         await self.routine.compact(ELDER)
         await self.routine.defragment(ELDER)
@@ -141,6 +170,7 @@ class Soak:
         async with self.board.client() as client:
             revision = (await retry(client.kv.put, b"watched")).header.revision
         await until(lambda: min(self.ledger.watched) >= revision)
+        await until(lambda: self.load.is_stopping or self.load.go_watched >= revision)
 
     async def _wait_settled(self):
         await self._wait_watched()
