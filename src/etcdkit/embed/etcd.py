@@ -27,6 +27,7 @@ from etcdkit.base.files import sync_directory
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import EntriesLost, InvariantError, MemberRemoved, StorageError
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
 from etcdkit.base.processor import find_processor_fault
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.advertised import with_real_ports
@@ -37,6 +38,7 @@ from etcdkit.embed.discovery.identity import decide_identity
 from etcdkit.embed.drain import drain
 from etcdkit.embed.first_election import shorten_first_election
 from etcdkit.embed.host_log import member_logger
+from etcdkit.embed.index_memory import measure_index
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
@@ -121,6 +123,9 @@ class Etcd:
             raise
 
     async def _start(self, tls: MemberTls) -> None:
+        limit_bytes = find_memory_limit()
+        if not self.config.memory_budget_bytes:
+            self.config = replace(self.config, memory_budget_bytes=default_budget_bytes(limit_bytes))
         config, log = self.config, self._log
         log_starting(log, config, member_initialized=config.has_wal)
         if config.enable_distributed_tracing:
@@ -148,6 +153,7 @@ class Etcd:
         await server.start(services.listener)
         server.tasks.start(log_expiries(tls.find_expiries, log))
         server.tasks.start(tls.keep_connections())
+        server.tasks.start(measure_index(server, limit_bytes))
         if config.auto_join:
             from etcdkit.embed.auto_join.former_cluster import watch_for_former_cluster
 

@@ -56,6 +56,7 @@ def _own_settings(config: Config) -> dict[str, object]:
         "max-wals": config.max_wals,
         "max-snapshots": config.max_snapshots,
         "snapshot-catchup-entries": config.snapshot_catchup_entries,
+        "memory-budget-bytes": config.budget_bytes,
     }
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from etcdkit.base.behavior import AUTO, BEHAVIORS, V3_5, Behavior
+from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
 
 Number = TypeVar("Number", int, float)
 
@@ -46,6 +47,7 @@ class ServerSettings:
     max_wals: int = 5
     quota_backend_bytes: int = 0
     reclaim_space_at_percent: int = 0
+    memory_budget_bytes: int = 0  # A start replaces 0 by a share of the cgroup's limit.
     max_request_bytes: int = 1_572_864
     priority_request: bool = False
     strict_reconfig_check: bool = True
@@ -100,6 +102,10 @@ class ServerSettings:
         if self.quota_backend_bytes == 0:
             return QUOTA_BACKEND_BYTES_DEFAULT
         return max(self.quota_backend_bytes, 0)
+
+    @property
+    def budget_bytes(self) -> int:
+        return self.memory_budget_bytes or BUDGET_BYTES_WITHOUT_LIMIT
 
     @property
     def request_bytes_max(self) -> int:

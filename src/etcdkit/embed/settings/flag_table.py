@@ -279,6 +279,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("avoid-leadership", "bool", "false", OURS, WORKS, "Transfer leadership to an up-to-date voter that does not have this flag.", note="See [cluster](../operate/cluster.md)."),
     ServerFlag("slow-disk-handover", "duration", "0s", OURS, WORKS, "Transfer leadership if WAL write latency exceeds this for five seconds (0: never).", note="See [cluster](../operate/cluster.md)."),
     ServerFlag("reclaim-space-at-percent", "uint", "0", OURS, WORKS, "Compact and defragment when the store reaches this percentage of its quota (0: never).", note="The leader keeps the last 1,000 revisions; each member defragments when a fifth of its store is free."),
+    ServerFlag("memory-budget-bytes", "uint", "0", OURS, WORKS, "Memory for the requests and responses of all clients (0: a quarter of the cgroup's limit, or 1 GiB without one).", note="At least 16 MiB. See [limits](../start/limits.md#memory)."),
     ServerFlag("enable-dashboard", "select", "loopback", OURS, WORKS, "Serve the dashboard at /dashboard/ of the client port: 'false', 'loopback' (to this machine only) or 'true'.", choices=("false", "loopback", "true"), note="See [dashboard](../operate/dashboard.md)."),
     ServerFlag("dashboard-changes-without-auth", "bool", "false", OURS, WORKS, "Allow remote dashboard users to make changes while authentication is disabled."),
     ServerFlag("audit-log", "string", "", OURS, WORKS, "File that gets one JSON line for each write, login and denied request.", note="See [traffic](../operate/traffic.md)."),

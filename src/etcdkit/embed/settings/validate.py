@@ -12,6 +12,7 @@ from typing import Final
 
 from etcdkit.base.duration import format_duration
 from etcdkit.base.log import silent_logger
+from etcdkit.base.memory_limit import BUDGET_BYTES_MIN
 from etcdkit.base.urls import UrlError, check_bind_urls, check_host_urls, parse_url
 from etcdkit.embed.settings.compaction_retention import MODES, read_compaction_retention
 from etcdkit.embed.settings.config import Config
@@ -42,6 +43,10 @@ def check_config(config: Config) -> None:
         raise ConfigError(f"--slow-disk-handover must not be negative (set to {shown})")
     if config.audit_log_reads and not config.audit_log:
         raise ConfigError("--audit-log-reads requires --audit-log")
+    if config.budget_bytes < BUDGET_BYTES_MIN:
+        raise ConfigError(
+            f"--memory-budget-bytes must be 0 or at least {BUDGET_BYTES_MIN} (set to {config.budget_bytes})"
+        )
     if config.reclaim_space_at_percent > 100:
         raise ConfigError(f"--reclaim-space-at-percent must be at most 100 (set to {config.reclaim_space_at_percent})")
     if config.enable_lease_checkpoint_persist and not config.enable_lease_checkpoint:

@@ -61,6 +61,8 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_proposals_retried_total", "counter", "Proposals that were lost, for example in a leader change, and were retried.", lambda s: s.raft_loop.proposals_retried),
     Family("etcdkit_disk_free_bytes", "gauge", "Free space on the disk of the store.", lambda s: s.metrics.disk_free_bytes),
     Family("etcdkit_defrag_needed_bytes", "gauge", "Free space that a defragmentation needs now; 0 if the free space is unknown.", lambda s: s.metrics.defrag_needed_bytes),
+    Family("etcdkit_key_index_bytes", "gauge", "Estimated memory of the key index. It lags by up to 32 seconds, also after a start.", lambda s: s.metrics.key_index_bytes),
+    Family("etcdkit_memory_limit_bytes", "gauge", "Memory limit of the member's cgroup at its start; 0 if none is visible.", lambda s: s.metrics.memory_limit_bytes),
     Family("etcdkit_self_repairs_total", "counter", "Repairs of corrupt or lost files in this data directory, including those before the last start.", lambda s: s.metrics.self_repairs_total),
     Family("etcdkit_self_repair_last_timestamp_seconds", "gauge", "Unix time of the last such repair; 0 if there was none.", lambda s: s.metrics.self_repair_last_seconds),
     Family("etcdkit_scrub_last_success_timestamp_seconds", "gauge", "Unix time at which a start or the daily scrub last verified the whole store; 0 if it has no checksums.", lambda s: s.upkeep.scrub.last_success_seconds),

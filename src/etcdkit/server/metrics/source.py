@@ -92,6 +92,8 @@ class MetricsSource:
     # Server
     disk_free_bytes: int = 0
     defrag_needed_bytes: int = 0
+    key_index_bytes: int = 0
+    memory_limit_bytes: int = 0
     self_repairs_total: int = 0
     self_repair_last_seconds: int = 0
     is_unconfirmed_copy: bool = False  # the store is from a donor, and no witness has agreed yet

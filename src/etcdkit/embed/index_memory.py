@@ -1,0 +1,70 @@
+"""Reports the memory of the key index, and warns if it leaves too little of the member's memory limit.
+
+The index holds committed writes, so it cannot wait for the memory budget.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import logging
+import sys
+from typing import Final
+
+from etcdkit.base.log import log_info, log_warn
+from etcdkit.server.server import Server
+from etcdkit.state.mvcc.index import SHARDS, Shard
+
+# The object headers of a key and of its history, the allocator's rounding, and a place in the sorted list.
+KEY_OVERHEAD_BYTES: Final = 105
+# One shard is measured at a time, which takes a few milliseconds with a million keys.
+SHARD_PAUSE_SECONDS: Final = 0.5
+# The interpreter, its libraries, and one child process.
+FIXED_BYTES: Final = 80 << 20
+# The warning ends below this share of the limit, so that each compaction does not cause a new one.
+RECOVERED_SHARE: Final = 0.9
+TOO_LITTLE: Final = (
+    "the key index and the memory budget leave too little of the memory limit, so a burst can get this member killed: "
+    "raise the limit, lower --memory-budget-bytes, or delete keys and compact"
+)
+ENOUGH: Final = "the key index and the memory budget fit into the memory limit again"
+
+
+def estimate_bytes(shard: Shard) -> int:
+    content_bytes = sum(map(len, shard)) + sum(map(len, shard.values()))
+    return sys.getsizeof(shard) + content_bytes + len(shard) * KEY_OVERHEAD_BYTES
+
+
+class Headroom:
+    """Logs when the limit becomes too small, and when it is large enough again."""
+
+    def __init__(self, log: logging.Logger, *, limit_bytes: int | None, budget_bytes: int) -> None:
+        self._log = log
+        self._limit_bytes = limit_bytes
+        self._budget_bytes = budget_bytes
+        self._is_short = False
+
+    def update(self, index_bytes: int) -> None:
+        if self._limit_bytes is None:
+            return
+        # The Raft log and the copies of requests in progress take about another budget.
+        needed_bytes = FIXED_BYTES + index_bytes + 2 * self._budget_bytes
+        figures = {"key_index_bytes": index_bytes, "needed_bytes": needed_bytes, "limit_bytes": self._limit_bytes}
+        if not self._is_short and needed_bytes > self._limit_bytes:
+            self._is_short = True
+            log_warn(self._log, TOO_LITTLE, **figures)
+        elif self._is_short and needed_bytes < RECOVERED_SHARE * self._limit_bytes:
+            self._is_short = False
+            log_info(self._log, ENOUGH, **figures)
+
+
+async def measure_index(server: Server, limit_bytes: int | None) -> None:
+    """Run until cancelled."""
+    headroom = Headroom(server.log, limit_bytes=limit_bytes, budget_bytes=server.settings.budget_bytes)
+    server.metrics.memory_limit_bytes = limit_bytes or 0
+    sizes = [0] * SHARDS
+    for number in itertools.cycle(range(SHARDS)):
+        sizes[number] = estimate_bytes(server.store.index_shards[number])
+        server.metrics.key_index_bytes = sum(sizes)
+        headroom.update(sum(sizes))
+        await asyncio.sleep(SHARD_PAUSE_SECONDS)
