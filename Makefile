@@ -24,7 +24,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -156,6 +156,9 @@ newer: dev .reference/3.6.17/etcdutl ## compare with upstream 3.6, built from it
 round-trip: dev       ## 100,000 keys from upstream to etcdkit and back, with 20 kills; and all point-in-time restores
 	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
 	.venv/bin/python -m pytest tests/compat/storage/test_round_trip_real.py tests/compat/storage/test_point_in_time_real.py
+
+robustness: dev       ## etcd's own robustness suite, built from its source, COUNT times (default 2): needs Go
+	@tools/robustness.sh
 
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
