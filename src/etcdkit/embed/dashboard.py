@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import dataclasses
 import logging
+from http import HTTPStatus
 from typing import Final
 from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from etcdkit.api.dashboard.member_calls import MemberCalls, PeerChannels
+from etcdkit.api.ops.responses import error_response
 from etcdkit.api.v3.local import LocalMethods
+from etcdkit.base.installation import RESTART_ADVICE, is_replaced
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.ops import ServerOps
 from etcdkit.embed.settings.config import Config
@@ -83,6 +86,9 @@ def add_dashboard(
     async def serve(scope: Scope, receive: Receive, send: Send) -> None:
         nonlocal front
         if front is app and scope.get("path", "").startswith("/dashboard"):
+            if is_replaced():
+                await error_response(RESTART_ADVICE, HTTPStatus.SERVICE_UNAVAILABLE)(scope, receive, send)
+                return
             front = await run_on_thread(build)
         await front(scope, receive, send)
 

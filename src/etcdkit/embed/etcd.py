@@ -39,6 +39,7 @@ from etcdkit.embed.drain import drain
 from etcdkit.embed.first_election import shorten_first_election
 from etcdkit.embed.host_log import member_logger
 from etcdkit.embed.index_memory import measure_index
+from etcdkit.embed.installation_watch import watch_installation
 from etcdkit.embed.listeners import Listeners
 from etcdkit.embed.member_files import warn_of_other_members
 from etcdkit.embed.memory_lock import lock_memory
@@ -168,6 +169,7 @@ class Etcd:
             warn_of_other_members(config, server.membership.get_members(), log)
         warn_of_open_v2(server, config)
         await self._listeners.listen_to_clients()
+        server.tasks.start(watch_installation(server.metrics, log))
         self._self_repair.on_serving(server)
         if config.auto_join:
             from etcdkit.embed.auto_join.start import become_voter, warn_of_unlisted

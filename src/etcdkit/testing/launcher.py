@@ -32,7 +32,7 @@ from typing import Any, Final, NoReturn
 
 OURS: Final = "etcd"
 # All that a member imports while it starts.
-_MODULES: Final = ("etcdkit.cli.etcd.main", "etcdkit.embed.etcd", "uvloop")
+_MODULES: Final = ("etcdkit.cli.etcd.main", "etcdkit.embed.etcd", "etcdkit.embed.web", "uvloop")
 
 
 class Launcher:

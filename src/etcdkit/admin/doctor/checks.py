@@ -319,6 +319,10 @@ def check_versions(facts: ClusterFacts) -> Iterator[Finding]:
         shown = ", ".join(f"{name}: {version}" for name, version in versions)
         command = "etcd --behave-as=VERSION  # or that version of upstream etcd: finish the upgrade or the downgrade"
         yield Finding(f"The members have different versions ({shown}).", command)
+    for each in facts.members:
+        if each.metric("etcdkit_installation_replaced"):
+            text = f"The program files of {each.name} were replaced while it ran: restart this member."
+            yield Finding(text, f"systemctl restart etcd  # on {each.name}; it cannot send snapshots or defragment")
 
 
 def check_certificates(facts: ClusterFacts) -> Iterator[Finding]:

@@ -135,6 +135,7 @@ class MetricsSource:
     snap_db_save_total_duration_seconds: Histogram = _histogram(SNAP_DB_SAVE_BUCKETS)
 
     # Network
+    is_installation_replaced: bool = False
     find_certificate_expiries: Callable[[], Mapping[str, int]] = dict
     peer_round_trip_time_seconds: Histograms = field(default_factory=dict)  # To
     snapshot_send_total_duration_seconds: Histograms = field(default_factory=dict)  # To
