@@ -11,6 +11,7 @@ from importlib.util import find_spec
 from typing import Final, NoReturn
 
 from etcdkit.base.processor import find_processor_fault
+from etcdkit.cli.common.signals import exit_on_termination
 
 # From a checkout: a package of this name in a registry would be somebody else's.
 INSTALL: Final = "pip install '.[server]' in a checkout of etcdkit"
@@ -44,10 +45,13 @@ SERVER_LIBRARIES: Final = (
 
 def etcd() -> NoReturn:
     """Run `etcd`."""
+    exit_on_termination()
     _check_machine("etcd")
+    from etcdkit.base.installation import resolve_links
     from etcdkit.cli.etcd.collector import lasting_imports
     from etcdkit.cli.etcd.process import set_process_name, set_signal_actions
 
+    resolve_links()
     set_process_name()
     set_signal_actions()
     with lasting_imports():
@@ -58,6 +62,7 @@ def etcd() -> NoReturn:
 
 def etcdutl() -> int:
     """Run `etcdutl`; return its exit code."""
+    exit_on_termination()
     _check_machine("etcdutl")
     from etcdkit.cli.etcdutl.main import main
 

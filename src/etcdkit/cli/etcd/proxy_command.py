@@ -7,7 +7,6 @@ exit 1    everything else: a proxy ends only if it cannot serve, or by a signal
 from __future__ import annotations
 
 import logging
-import signal
 import sys
 from collections.abc import Coroutine, Sequence
 from typing import Final
@@ -15,6 +14,7 @@ from typing import Final
 from etcdkit.base.log import build_logger, close_logger, log_info, log_warn
 from etcdkit.cli.common.flag_usage import flag_lines
 from etcdkit.cli.common.flags import BOOL, CommandFlag, FlagError, FlagSet, ParsedFlags
+from etcdkit.cli.common.signals import exit_on_interrupt
 from etcdkit.cli.etcd.proxy_table import GATEWAY_FLAGS, GRPC_PROXY_FLAGS
 from etcdkit.embed.settings.errors import StartError
 
@@ -79,8 +79,7 @@ def _serve(proxy: Proxy, flags: ParsedFlags, arguments: Sequence[str]) -> int:
 
     log = build_logger(level="debug" if proxy.name == GRPC_PROXY and flags.boolean("debug") else "info")
     log_info(log, "Running: ", args=list(arguments))
-    # There is nothing to clean up at the end.
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    exit_on_interrupt()
     try:
         uvloop.run(_start_gateway(flags, log) if proxy.name == GATEWAY else _start_grpc_proxy(flags, log))
     except (StartError, OSError) as error:

@@ -19,6 +19,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import ERROR, OK, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.common.output import die_of_closed_output, print_error
+from etcdkit.cli.common.signals import exit_on_interrupt, exit_on_termination
 from etcdkit.cli.common.tree import Command, UnknownCommand, find
 from etcdkit.cli.etcdctl.session import Session
 from etcdkit.cli.etcdctl.table import ROOT, ROOT_FLAGS, flags_of, inherited_flags
@@ -31,7 +32,8 @@ COLLECTION_THRESHOLD: Final = 20_000
 def main() -> int:
     """Run etcdctl with the process's arguments; return the exit code."""
     gc.set_threshold(COLLECTION_THRESHOLD)
-    _die_of_an_interrupt()
+    exit_on_interrupt()
+    exit_on_termination()
     die_of_closed_output()
     if sys.stdin is None:  # The shell closed it: `etcdctl ... <&-`.
         sys.stdin = open(os.devnull)  # noqa: SIM115
@@ -132,13 +134,6 @@ def _print_usage(path: list[Command]) -> None:
 
     sys.stdout.write(usage_text(path))
     sys.stdout.flush()
-
-
-def _die_of_an_interrupt() -> None:
-    """Make an interrupt end the process at once and silently, as with compiled tools."""
-    import signal
-
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
 if __name__ == "__main__":

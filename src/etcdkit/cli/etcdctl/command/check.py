@@ -17,6 +17,7 @@ from etcdkit.admin.member_metrics import NoMetrics, read_resident_bytes
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.go_text import quote_text
 from etcdkit.cli.common.exits import BAD_FEATURE, ERROR, INVALID_INPUT, Exit
+from etcdkit.cli.common.signals import exit_on_interrupt
 from etcdkit.cli.etcdctl.load import Load, LoadResult
 from etcdkit.cli.etcdctl.measuring import measure, run_loop
 from etcdkit.cli.etcdctl.schedule import Count, Pace
@@ -62,7 +63,7 @@ def run_perf(session: Session, seconds: int = PERF_SECONDS) -> None:
     load = _make_load(session, size, prefix, key_bytes=256, value_bytes=1024)
 
     def end_early(number: int, frame: FrameType | None) -> None:
-        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        exit_on_interrupt()
         load.stop()
 
     earlier = signal.signal(signal.SIGINT, end_early)
