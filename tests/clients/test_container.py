@@ -112,8 +112,8 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
 
     variables = loopback(finish_image(tmp_path))
     programs = Path(here(LINKS, tmp_path))
-    (entry,) = (json.loads(text) for text in instructions("ENTRYPOINT"))
-    user = as_a_user(str(programs / entry[0]), by=(NAMESPACE,)) or []
+    (entry,) = (json.loads(here(text, tmp_path)) for text in instructions("ENTRYPOINT"))
+    user = as_a_user(str(programs / "etcd"), by=(NAMESPACE,)) or []
     with started([*user, *entry], clean_environment(variables), tmp_path) as member:
         ctl = [str(programs / "etcdctl"), f"--endpoints={variables['ETCD_LISTEN_CLIENT_URLS']}", "put", "key", "value"]
         assert subprocess.run(ctl, capture_output=True, env=clean_environment(), check=True).stdout == b"OK\n"
@@ -127,9 +127,7 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
 @pytest.fixture
 def image(tmp_path):
     """The image with REPORT in place of the programs."""
-    launcher = tmp_path / "source/contrib/container/etcd"
-    launcher.parent.mkdir(parents=True)
-    shutil.copy(REPOSITORY / "contrib/container/etcd", launcher)
+    shutil.copytree(REPOSITORY / "contrib/container", tmp_path / "source/contrib/container")
     venv.create(here(PROGRAMS, tmp_path), symlinks=True)
     (packages,) = Path(here(PROGRAMS, tmp_path)).glob("lib/*/site-packages")
     (packages / "report.py").write_text(REPORT.replace("PACKAGES", repr(sysconfig.get_path("purelib"))))
@@ -157,6 +155,18 @@ def test_the_default_directory_gives_way_to_that_of_an_installer(image):
     assert start(image, ETCD_DATA_DIR="/elsewhere")[1] == "/elsewhere"
     for flags in (["--data-dir=/x"], ["--name=a", "-data-dir", "/x"], ["--config-file", "/x"]):
         assert start(image, *flags)[1] is None
+
+
+def test_the_entrypoint_takes_a_command_line_or_the_arguments_of_etcd(image):
+    def run(*words):
+        command = [here(word, image) for word in (*json.loads(instructions("ENTRYPOINT")[0]), *words)]
+        environment = clean_environment({"PATH": f"{here(LINKS, image)}:{os.defpath}"})
+        return subprocess.check_output(command, env=environment, cwd=image, timeout=PATIENCE_SECONDS)
+
+    for program in ([], ["etcd"], [f"{LINKS}/etcd"]):
+        for arguments in ([], ["--name", "a b"], ["gateway", "start"], ["grpc-proxy", "start"]):
+            assert json.loads(run(*program, *arguments))[2] == arguments
+    assert run("echo", "another program") == b"another program\n"
 
 
 def need_root():
