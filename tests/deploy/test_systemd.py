@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -14,7 +15,8 @@ from tests.e2e.page_blocks import shell_blocks
 from tests.reference import REPOSITORY
 
 PAGE = "docs/deploy/systemd.md"
-INSTALL_WHEEL, INSTALL_UNIT = shell_blocks(PAGE, "Install")
+INSTALL_WHEEL, LINK, INSTALL_UNIT = shell_blocks(PAGE, "Install")
+UPGRADE, ROLL_BACK, MAKE_LINK = shell_blocks(PAGE, "Upgrade")
 (INSTALL_BACKUPS,) = shell_blocks(PAGE, "Backups")
 (RESTORE,) = shell_blocks(PAGE, "Restore")
 (CHANGE_MOUNT_POINT,) = shell_blocks(PAGE, "From an older unit")
@@ -56,7 +58,7 @@ def disks(tmp_path_factory):
     wheel = {"DIST": str(tree / "srv"), "PYTHONS": "python3.11"}
     run(REPOSITORY / "tools/build_wheels.sh", env=os.environ | QUICK_BUILD | wheel)
     # Before the boot, because pip needs the network.
-    run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL, env={"PATH": "/usr/bin:/bin"})
+    run("unshare", f"--root={tree}", "--wd=/srv", "sh", "-ec", INSTALL_WHEEL + LINK, env={"PATH": "/usr/bin:/bin"})
     (tree / "etc/etcd").mkdir()
     (tree / "etc/etcd/backup.conf").write_text("ETCDCTL_DIAL_TIMEOUT=20s\nETCDCTL_COMMAND_TIMEOUT=20s\n")
     make_disks(tree, folder)
@@ -126,6 +128,27 @@ def test_install_crash_backup_restore_and_shutdown(guest):
     assert log.index("Snapshot saved at /var/lib/etcd-archive") < log.index("Stopping etcd.service")
     assert "etcd.service: Deactivated successfully" in log
     assert "Failed with result" not in log
+
+
+def test_upgrade_and_rollback_by_the_link(guest):
+    def running():
+        maps = guest.run("cat /proc/$(systemctl show --property=MainPID --value etcd)/maps")
+        return set(re.findall(r"/opt/[^/]+", maps))
+
+    # A copy stands in for an earlier release that was installed without a link.
+    new = guest.run("readlink /opt/etcdkit")
+    guest.run(f"rm /opt/etcdkit; cp -al {new} /opt/etcdkit; sed -i '1s|{new}|/opt/etcdkit|' /opt/etcdkit/bin/etcd*")
+    guest.run(INSTALL_UNIT + "systemctl start etcd")
+    ctl(guest, "put key old")
+    assert "cannot overwrite directory" in guest.run(f"new={new}\n{UPGRADE}", code=1)
+
+    guest.run(MAKE_LINK)
+    assert running() == {"/opt/etcdkit-old"}
+    guest.run(f"new={new}\n{UPGRADE}")
+    assert running() == {new}
+    guest.run(ROLL_BACK)
+    assert running() == {"/opt/etcdkit-old"}
+    assert ctl(guest, "get key") == "key\nold"
 
 
 def test_upgrade_from_the_released_unit(guest):
