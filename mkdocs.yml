@@ -72,6 +72,7 @@ nav:
   - Deploy:
       - deploy/systemd.md
       - deploy/kubernetes.md
+      - deploy/statefulset.md
       - deploy/discovery.md
       - deploy/proxies.md
       - deploy/security.md

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Sets up one input of `make deploy-test` in build/deploy, unless it is there, and prints its folder. The tests call it.
 #
-#   tools/deploy.sh base       a minimal Debian 12 with Python 3.11; also installs QEMU and buildah on this machine
+#   tools/deploy.sh base       a minimal Debian 12 with Python 3.11; also installs QEMU and container engines here
 #   tools/deploy.sh guest      the same with systemd, a kernel, and Debian's etcd package as a file
+#   tools/deploy.sh node       Kubernetes and CoreDNS from conda-forge
 #   tools/deploy.sh storage    rclone and MinIO from conda-forge
 #
-# `base` and `guest` need root, on Debian 12 for x86-64. To get newer packages, remove build/deploy.
+# All but `storage` need root, on Debian 12 for x86-64. To get newer packages, remove build/deploy.
 set -eu
 cd "$(dirname "$0")/.."
 folder=$PWD/build/deploy/$1
@@ -19,7 +20,10 @@ fail() {
 install_tools() {
   [ "$(id -u) $(uname -m)" = "0 x86_64" ] || fail "root on x86-64"
   missing=
-  for pair in debootstrap:debootstrap qemu-system-x86_64:qemu-system-x86 mkfs.ext4:e2fsprogs buildah:buildah; do
+  for pair in debootstrap:debootstrap qemu-system-x86_64:qemu-system-x86 mkfs.ext4:e2fsprogs buildah:buildah \
+    podman:podman podman-compose:podman-compose /usr/lib/podman/netavark:netavark \
+    /usr/lib/podman/aardvark-dns:aardvark-dns catatonit:catatonit containerd:containerd runc:runc iptables:iptables \
+    /usr/lib/cni/bridge:containernetworking-plugins; do
     command -v "${pair%:*}" >/dev/null || missing="$missing ${pair#*:}"
   done
   [ -n "$missing" ] || return 0
@@ -56,10 +60,14 @@ make_guest() {
     rm linux-image-*.deb'
 }
 
-make_storage() {
-  command -v micromamba >/dev/null || fail "micromamba, to install rclone and MinIO from conda-forge"
-  micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge --no-deps minio-server rclone
+from_conda_forge() {
+  command -v micromamba >/dev/null || fail "micromamba, to install from conda-forge: $*"
+  micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge --no-deps "$@"
 }
+
+make_node() { from_conda_forge kubernetes-{server,node,client}=1.34 coredns; }
+
+make_storage() { from_conda_forge minio-server rclone; }
 
 [ "$1" = storage ] || install_tools >&2
 if [ ! -e "$folder.complete" ]; then

@@ -9,6 +9,8 @@ from tests.reference import REPOSITORY
 
 # Compiled code would add minutes to each build. `make wheel-test` tests it.
 QUICK_BUILD = {"ETCDKIT_PURE": "1", "CFLAGS": "-O0"}
+# Containers are stored here: /tmp may be an overlay file system, which cannot hold another one.
+BUILD = REPOSITORY / "build/deploy"
 
 
 def run(*command, **options):

@@ -1,0 +1,8 @@
+# Three members: kubectl apply -k contrib/kubernetes. See docs/deploy/statefulset.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources: [services.yaml, statefulset.yaml]
+images:
+  - name: etcdkit
+    newName: registry.example.com/etcdkit  # your build of contrib/Containerfile
+    newTag: "1"

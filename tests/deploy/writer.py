@@ -1,0 +1,17 @@
+"""Runs in a pod, and writes numbered keys to the endpoint in its argument. It prints each acknowledgement."""
+
+import itertools
+import sys
+import time
+
+from etcdkit import Client, EtcdError
+
+if __name__ == "__main__":
+    with Client(sys.argv[1], timeout=2) as client:
+        for number in itertools.count():
+            try:
+                client.put(f"written/{number}", "")
+                print("acknowledged", f"written/{number}", time.monotonic(), flush=True)
+            except EtcdError as error:
+                print("failed", time.monotonic(), error, flush=True)
+            time.sleep(0.05)
