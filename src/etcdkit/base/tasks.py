@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 from collections.abc import Callable, Coroutine, Generator
+from queue import SimpleQueue
 from time import monotonic
 from typing import Final, TypeVar
 
@@ -83,9 +85,30 @@ async def run_in_turns(steps: Generator[None, None, ResultT]) -> ResultT:
             until = monotonic() + TURN_SECONDS
 
 
+def _submit(job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:
+    is_accepted: SimpleQueue[bool] = SimpleQueue()
+
+    def run() -> ResultT:
+        # An executor that cannot start a thread keeps the job, and would run it after its caller has cleaned up.
+        if not is_accepted.get():
+            raise asyncio.CancelledError
+        return job()
+
+    try:
+        running = asyncio.get_running_loop().run_in_executor(None, run)
+    except RuntimeError as error:
+        is_accepted.put(False)
+        raise OSError(errno.EAGAIN, str(error)) from error
+    is_accepted.put(True)
+    return running
+
+
 async def run_on_thread(job: Callable[[], ResultT]) -> ResultT:
-    """Run blocking work on a thread. If cancelled, still wait for its end: only then may the caller close its file."""
-    running = asyncio.get_running_loop().run_in_executor(None, job)
+    """Run blocking work on a thread. If cancelled, still wait for its end: only then may the caller close its file.
+
+    Raise OSError if no thread can start.
+    """
+    running = _submit(job)
     try:
         return await asyncio.shield(running)
     except asyncio.CancelledError:

@@ -1,6 +1,6 @@
 """Defragmentation at the start, before clients are served: `--experimental-bootstrap-defrag-threshold-megabytes`.
 
-Runs only if it would free at least that much space; 0 means never. Without room for the copy, it is skipped.
+Runs only if it would free at least that much space; 0 means never. If it fails, the store stays as it is.
 """
 
 from __future__ import annotations
@@ -9,8 +9,6 @@ import logging
 import time
 from typing import Final
 
-from etcdkit.base.disk_space import is_no_space
-from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.jobs.runner import JobError
@@ -21,7 +19,7 @@ POLL_SECONDS: Final = 0.01
 
 
 def maybe_defragment(backend: Backend, threshold_megabytes: int, log: logging.Logger) -> bool:
-    """Return whether the store was defragmented. Raise StorageError if that fails: etcd does not start then."""
+    """Return whether the store was defragmented. Raise StorageError if it is corrupt."""
     if threshold_megabytes == 0:
         return False
     threshold = threshold_megabytes * MEGABYTE
@@ -36,8 +34,8 @@ def maybe_defragment(backend: Backend, threshold_megabytes: int, log: logging.Lo
     try:
         _defragment(backend)
     except JobError as error:
-        if not is_no_space(error):
-            raise StorageError(str(error)) from error
+        if backend.version.damage is not None:
+            raise backend.version.damage from error
         log_warn(log, "Skipping defragmentation", error=str(error))
         return False
     log_info(

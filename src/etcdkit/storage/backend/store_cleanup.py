@@ -44,5 +44,9 @@ class StoreCleanup:
     def _remove(self, version: StoreVersion) -> None:
         # To unmap a large file and free its blocks takes long.
         removal = threading.Thread(target=version.close, name="etcdkit-removal")
-        removal.start()
-        self._removals.append(removal)
+        try:
+            removal.start()
+        except RuntimeError:  # no thread is available, and the space may be needed
+            version.close()
+        else:
+            self._removals.append(removal)

@@ -9,6 +9,7 @@ the loop thread fills the transaction while this thread waits: the two never use
 
 from __future__ import annotations
 
+import errno
 import threading
 from collections.abc import Callable
 from queue import SimpleQueue
@@ -25,6 +26,7 @@ class Worker:
     """A thread that runs one submitted task at a time."""
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
+        """Raise OSError if the thread cannot start."""
         self._wake = wake  # Called on the thread after each task: tells an event loop to poll.
         self._tasks: SimpleQueue[Task | None] = SimpleQueue()
         self._done = threading.Event()
@@ -32,7 +34,10 @@ class Worker:
         self._result: Any = None
         self._error: BaseException | None = None
         self._thread = threading.Thread(target=self._run, name="etcdkit-backend", daemon=True)
-        self._thread.start()
+        try:
+            self._thread.start()
+        except RuntimeError as error:
+            raise OSError(errno.EAGAIN, str(error)) from error
 
     @property
     def is_busy(self) -> bool:

@@ -88,7 +88,7 @@ def test_a_snapshot_that_ends_half_way_leaves_no_child(tmp_path: Path, ending: s
                 await responses.aclose()
             else:
                 job._child.process.kill()
-                with pytest.raises(EtcdError, match="^snapshot: export: .* status -9"):
+                with pytest.raises(EtcdError, match="^snapshot: export: .* killed by SIGKILL"):
                     async for _ in responses:
                         pass
 

@@ -63,16 +63,19 @@ class Child:
 
     def __init__(self, module: str, descriptor: int) -> None:
         """Run `module`, with `descriptor` as its argument. Raise OSError."""
-        self.process = subprocess.Popen(
-            # -P: no module of the working directory may replace one of ours, or of Python's.
-            [sys.executable, "-P", "-m", module, str(descriptor)],
-            bufsize=0,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            pass_fds=[descriptor],
-            env=child_environment(),
-        )
+        try:
+            self.process = subprocess.Popen(
+                # -P: no module of the working directory may replace one of ours, or of Python's.
+                [sys.executable, "-P", "-m", module, str(descriptor)],
+                bufsize=0,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                pass_fds=[descriptor],
+                env=child_environment(),
+            )
+        except OSError as error:
+            raise OSError(f"cannot start a child process: {error}") from error
         assert self.process.stdin and self.process.stdout and self.process.stderr
         self._requests, self._answers, self._errors = self.process.stdin, self.process.stdout, self.process.stderr
         os.set_blocking(self._answers.fileno(), False)
@@ -116,6 +119,10 @@ class Child:
         last_line, status = text.rpartition("\n")[2], self.process.wait()
         if self.reading is not None and (what := find_damage(status, last_line)) is not None:
             return str(self.reading.damaged(what))
+        if status == -signal.SIGKILL:
+            return "the child process was killed by SIGKILL, perhaps for lack of memory"
+        if status < 0:
+            return f"the child process was killed by signal {-status} ({signal.strsignal(-status)})"
         return last_line or f"the child ended with status {status}"
 
 

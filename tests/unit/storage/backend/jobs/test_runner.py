@@ -113,7 +113,7 @@ def test_a_killed_child_fails_the_export_only(backend: Backend) -> None:
     while job._child is None:
         backend.poll(0.0)
     os.kill(job._child.process.pid, signal.SIGKILL)
-    with pytest.raises(JobError, match="status -9"):
+    with pytest.raises(JobError, match="killed by SIGKILL"):
         drive(backend, job, writer)
     assert job.stream.recv(1) == b""
     job.close()
