@@ -70,6 +70,7 @@ from etcdkit.server.snapshot.snapshots import Snapshots
 from etcdkit.server.state import build_state
 from etcdkit.server.upkeep.compaction_policy import Compactor
 from etcdkit.server.upkeep.quota_warning import warn_if_near_quota
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.server.upkeep.upkeep import Upkeep
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.state.lease.clock import LeaseClock
@@ -216,6 +217,7 @@ class Server:
             on_removed=lambda: self.end(MemberRemoved()),
             log=self.log,
         )
+        self.schedule = TaskSchedule(self.backend)
         self.snapshots = Snapshots(
             environment,
             self.settings,
@@ -228,6 +230,7 @@ class Server:
             replay=self.replay,
             network=self.peers.network,
             tasks=self.tasks,
+            schedule=self.schedule,
             on_restored=self._on_restored,
         )
 
@@ -335,6 +338,7 @@ class Server:
             settings,
             self.state,
             self.backend,
+            schedule=self.schedule,
             raft=self.raft,
             service=self.service,
             quota=self.quota,

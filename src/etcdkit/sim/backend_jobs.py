@@ -5,7 +5,7 @@ They have the interfaces of storage.backend.jobs.export_job and install_job. A f
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -25,6 +25,7 @@ class VirtualExport:
         self._done_at: float | None = None
         self._is_cancelled = False
         self.size = 1
+        self.is_native = False
 
     def poll(self) -> bool:
         return self._done_at is not None and self._backend.now >= self._done_at
@@ -100,6 +101,15 @@ class JobBackend(VirtualBackend):
         """`timing`: see `VirtualBackend`."""
         super().__init__(disk.database, on_replaced=disk.adopt, **timing)
         self._disk = disk
+
+    def admit_deletions(self, keys: list[bytes], quota_bytes: int) -> int:
+        return len(keys)
+
+    def are_deletions_committed(self) -> bool:
+        return True  # there are no pages to wait for
+
+    def end_deletions(self) -> Generator[None, None, None]:
+        yield from ()
 
     def start_export(self, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> VirtualExport:
         job = VirtualExport(self, on_decided, self._commit_seconds)

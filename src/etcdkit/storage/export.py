@@ -2,9 +2,9 @@
 
 Its argument is the stream's descriptor. After the start (backend.jobs.child_process):
 
-    parent   whether it wants the store's own format
-    child    a size      so many bytes will come on the stream, and then their SHA-256
-    child    "done"      everything is written
+    parent   whether it wants the store's own format. It gets bbolt if LMDB cannot copy the pages.
+    child    [size, is native]   so many bytes will come on the stream, and then their SHA-256
+    child    "done"              everything is written
 
 The export needs no disk space of its own. But while its read transaction is open, LMDB reuses no pages, and the store
 grows with each commit. So a slow reader gets the rest from a spool file, if the disk has plenty of room. The file has
@@ -25,12 +25,12 @@ from contextlib import closing, suppress
 from typing import IO, Any, BinaryIO, Final
 
 from etcdkit.base import system
-from etcdkit.base.disk_space import RESERVE_BYTES, check_room
-from etcdkit.storage.backend.compact_copy import CompactCopy
+from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable
 from etcdkit.storage.backend.jobs.child_process import Parent, run_child
 from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.bolt.writer import BoltWriter
+from etcdkit.storage.maintenance_rules import check_snapshot, check_spool
 from etcdkit.storage.schema import buckets
 
 # The member shares the cores with this process and has priority.
@@ -88,7 +88,7 @@ class _HashedStream(io.RawIOBase):
     def _is_writable(self, milliseconds: int) -> bool:
         """Check the disk, and wait for the stream to take data. Raise OSError if the member needs the space back."""
         held_bytes = self._version.file_bytes() - self._first_bytes + self._spool_bytes
-        check_room(self._folder, 0, reserve_bytes=min(held_bytes, RESERVE_BYTES))
+        check_snapshot(self._folder, held_bytes=held_bytes)
         if self._spool is None and time.monotonic() >= self._deadline:
             self._deadline += STREAM_SECONDS_MAX
             with suppress(OSError):
@@ -96,8 +96,7 @@ class _HashedStream(io.RawIOBase):
         return bool(self._poll.poll(milliseconds))
 
     def _open_spool(self) -> None:
-        # Twice the reserve, so that the next segment of the WAL does not end the export.
-        check_room(self._folder, self._remaining_bytes, reserve_bytes=2 * RESERVE_BYTES)
+        check_spool(self._folder, size_bytes=self._remaining_bytes)
         with tempfile.TemporaryFile(dir=self._folder) as file:
             system.allocate(file.fileno(), self._remaining_bytes)
             self._spool, self._spool_bytes = io.FileIO(os.dup(file.fileno()), "r+"), self._remaining_bytes
@@ -114,18 +113,22 @@ def _write_buckets(reader: BackendReader, writer: BoltWriter) -> int:
     return writer.finish()
 
 
-def run(reader: BackendReader, descriptor: int, is_native: bool, on_size: Callable[[int], None]) -> None:
+def run(reader: BackendReader, descriptor: int, is_native: bool, announce: Callable[[object], None]) -> None:
     """Write the file and its SHA-256, and close the reader. Raise StorageError, lmdb.Error or OSError."""
+    try:
+        copy = CompactCopy(reader) if is_native else None
+    except CopyUnavailable:
+        copy = None
 
     def send(size: int, write: Callable[[BinaryIO], object]) -> _HashedStream:
-        on_size(size)
+        announce([size, copy is not None])
         stream = _HashedStream(descriptor, reader.version, size)
         with io.BufferedWriter(stream, WRITE_BUFFER_BYTES) as file:
             write(file)
         return stream
 
-    if is_native:
-        with closing(CompactCopy(reader)) as copy:
+    if copy is not None:
+        with closing(copy):
             stream = send(copy.size, lambda file: file.writelines(copy))
     else:
         counter = BoltWriter(None)

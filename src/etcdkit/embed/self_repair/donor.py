@@ -34,6 +34,7 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.state.alarm import CORRUPT
 from etcdkit.state.members import Member
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.maintenance_rules import Task
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.transport.peer.client import ANSWER_BODY_BYTES_MAX, PeerFailure
 from etcdkit.transport.peer.requests import parse_id
@@ -130,12 +131,13 @@ class Donor:
         server, to = self._server, format_id(self._sending_to)
         log_info(server.log, "self-repair: sending a snapshot to a peer", to=to)
         try:
-            message, export = await export_state(server, self._sending_to, is_native=is_native)
-            with closing(export):
-                world = server.peers.network.world
-                await post_snapshot(
-                    world, parse_url(url), REPAIR_PATH, message, export, headers=[(NONCE_HEADER, nonce)]
-                )
+            async with server.schedule.admit(Task.REPAIR_SNAPSHOT):
+                message, export = await export_state(server, self._sending_to, is_native=is_native)
+                with closing(export):
+                    world = server.peers.network.world
+                    await post_snapshot(
+                        world, parse_url(url), REPAIR_PATH, message, export, headers=[(NONCE_HEADER, nonce)]
+                    )
         except (JobError, OSError, PeerFailure) as error:
             log_warn(server.log, "self-repair: failed to send a snapshot to a peer", to=to, error=str(error))
         finally:

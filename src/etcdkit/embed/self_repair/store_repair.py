@@ -6,7 +6,6 @@ import asyncio
 import random
 import time
 
-from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.steps import MustWait, repeat
 from etcdkit.embed.sd_notify import extending_start
@@ -18,6 +17,7 @@ from etcdkit.embed.self_repair.receiver import Inbox, RepairPort
 from etcdkit.pb.raft_values import Message
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.facts import Facts, State
+from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.rescue_command import rescue_command, without_advice
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.transport.http1.server import HttpServer
@@ -79,7 +79,7 @@ def _check_room_to_rebuild(facts: Facts) -> None:
     """The old store stays on the disk, and the same writes make the new one about as large."""
     path = facts.database.path
     size = path.stat().st_size if path.exists() else 0
-    check_room(facts.data_dir.snap, size, reserve_bytes=reserve_for(size))
+    check_copy(facts.data_dir.snap, store_bytes=size, missing_bytes=size)
 
 
 async def _download(context: RepairContext, facts: Facts, *, may_wait: bool) -> tuple[Message, int]:

@@ -72,7 +72,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcd_mvcc_range_total", "counter", "Ranges served by this member.", lambda s: s.store.counters.ranges),
     Family("etcd_mvcc_txn_total", "counter", "Transactions applied by this member.", lambda s: s.store.counters.txns),
     Family("etcd_mvcc_db_total_size_in_bytes", "gauge", "Size of the store on disk.", lambda s: s.backend.size_bytes()),
-    Family("etcd_mvcc_db_total_size_in_use_in_bytes", "gauge", "Size of the store, excluding free pages.", lambda s: s.metrics.db_total_size_in_use_in_bytes),
+    Family("etcd_mvcc_db_total_size_in_use_in_bytes", "gauge", "Estimated size of the store after a defragmentation.", lambda s: s.metrics.db_total_size_in_use_in_bytes),
     Family("etcd_mvcc_db_open_read_transactions", "gauge", "Open read transactions of the store.", lambda s: 0),
     Family("etcd_mvcc_hash_duration_seconds", "histogram", "Time to hash the store.", lambda s: s.metrics.hash_duration_seconds),
     Family("etcd_mvcc_hash_rev_duration_seconds", "histogram", "Time to hash the keys up to a revision.", lambda s: s.metrics.hash_rev_duration_seconds),

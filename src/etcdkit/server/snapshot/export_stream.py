@@ -23,9 +23,9 @@ class ExportStream:
         self.size = 0
 
     async def wait_begun(self) -> None:
-        """Wait until `size` is known. Raise JobError."""
+        """Wait until `size` and `is_native` are known. Raise JobError."""
         await wait_job(self._backend, self.job.poll)
-        self.size = self.job.size
+        self.size, self.is_native = self.job.size, self.job.is_native
 
     async def read(self, size: int) -> bytes:
         """Return the next `size` bytes. Raise OSError. A StreamReader would copy them three more times."""

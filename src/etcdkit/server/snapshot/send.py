@@ -28,13 +28,13 @@ from etcdkit.pb.raft_values import Message, Snapshot
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.replay import LogReplay
 from etcdkit.server.snapshot.export_stream import ExportStream
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.maintenance_rules import Task
 from etcdkit.transport.peer.snapshot_post import SnapshotDatabase
 
-# Each needs a process until the follower has received it; further followers wait.
-SENDS_AT_ONCE_MAX: Final = 2
 # The log is kept in memory, so a follower has only a limited time to catch up: upstream's releaseDelayAfterSnapshot,
 # and more for a large file. The rate is half of what two busy cores reach with five million keys.
 CATCH_UP_SECONDS: Final = 30.0
@@ -76,6 +76,7 @@ class SnapshotSender:
         self,
         *,
         backend: ServerBackend,
+        schedule: TaskSchedule,
         v2store: V2Store,
         raft: RaftNode,
         replay: LogReplay,
@@ -92,7 +93,7 @@ class SnapshotSender:
         self._report_failure = report_failure
         self._clock = clock
         self._log = log
-        self._slots = asyncio.Semaphore(SENDS_AT_ONCE_MAX)
+        self._schedule = schedule
         self.in_flight = 0  # exports and transfers
         self._received: dict[int, _Received] = {}  # by the id of the follower
         self._refusals: Counter[int] = Counter()  # in a row, by the id of the follower
@@ -131,7 +132,7 @@ class SnapshotSender:
             await asyncio.sleep(pause)
         self.in_flight += 1
         try:
-            async with self._slots:
+            async with self._schedule.admit(Task.FOLLOWER_SNAPSHOT):
                 await self._send(message)
         finally:
             self.in_flight -= 1

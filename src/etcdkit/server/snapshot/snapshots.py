@@ -26,6 +26,7 @@ from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.snapshot.install import SnapshotInstaller
 from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.server.snapshot.send import SnapshotSender
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.apply.state_machine import StateMachine
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.transport.peer import PeerNetwork
@@ -50,6 +51,7 @@ class Snapshots:
         replay: LogReplay,
         network: PeerNetwork,
         tasks: TaskOwner,
+        schedule: TaskSchedule,
         on_restored: Callable[[], None],
     ) -> None:
         """`on_restored` is called after a snapshot of the leader replaced the state."""
@@ -60,6 +62,7 @@ class Snapshots:
         self.was_interrupted = False  # the member stops, and an installation was cancelled
         self._sender = SnapshotSender(
             backend=backend,
+            schedule=schedule,
             v2store=state.v2store,
             raft=raft,
             replay=replay,

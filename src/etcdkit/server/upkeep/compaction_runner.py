@@ -1,4 +1,9 @@
-"""Runs the store's compaction in slices, with pauses between them, and lets callers wait for its end."""
+"""Runs the store's compaction in slices, with pauses between them, and lets callers wait for its end.
+
+    admitted by the schedule -> walk -> delete, as fast as the backend allows -> commit, estimate the freed space
+
+A defragmentation waits for the compactions that were requested before it: otherwise it would copy their revisions.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +11,25 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
+from contextlib import closing
 from typing import Final
 
-from etcdkit.base.log import Duration, log_info
+from etcdkit.base.errors import EtcdError
+from etcdkit.base.log import Duration, log_info, log_warn
+from etcdkit.base.tasks import TaskOwner, run_in_turns
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.maintenance_rules import COMPACTION_PATIENCE_SECONDS, COMPACTION_YIELD_SECONDS, Task
 
 # The pause after a slice that deleted nothing: other requests get half of the time.
 WALK_PAUSE_SECONDS: Final = 0.001
-BUSY_POLL_SECONDS: Final = 0.01
+COMMIT_POLL_SECONDS: Final = 0.002
+# For waits that may be long: for older readers, or for the end of a configured pause.
+SLOW_POLL_SECONDS: Final = 0.05
+NO_SPACE_RETRY_SECONDS: Final = 2.0
 
 
 class CompactionRunner:
@@ -28,81 +41,148 @@ class CompactionRunner:
         loop: asyncio.AbstractEventLoop,
         store: Store,
         backend: ServerBackend,
+        schedule: TaskSchedule,
+        quota_bytes: int,
         batch: int,
         pause_seconds: float,
         metrics: MetricsSource,
         pauses: Pauses,
-        on_failure: Callable[[BaseException], None],
+        tasks: TaskOwner,
         log: logging.Logger,
         wall_ns: Callable[[], int] = time.time_ns,
     ) -> None:
         self._loop = loop
         self._store = store
         self._backend = backend
+        self._schedule = schedule
+        self._quota_bytes = quota_bytes
         self._batch = batch
         self._pause_seconds = pause_seconds
         self._metrics = metrics
         self._pauses = pauses
-        self._on_failure = on_failure
+        self._tasks = tasks
         self._log = log
         self._wall_ns = wall_ns
-        self._timer: asyncio.Handle | None = None
-        self._started = 0.0
-        self._waiting: list[asyncio.Future[None]] = []
+        self._task: asyncio.Task[None] | None = None  # It stays after a stop or a failure, so that no other starts.
+        self._waiting: dict[asyncio.Future[None], int] = {}  # with the revision that each waits for
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the store's sizes do not show the whole effect of a compaction yet."""
+        return self._task is not None or self._store.is_compacting
 
     def start(self) -> None:
         """Start the compaction, unless it runs already."""
-        if self._timer is None:
-            self._started = self._loop.time()
-            self._timer = self._loop.call_soon(self._step)
+        if self._task is None:
+            self._task = self._tasks.start(self._run_all())
 
     async def wait_finished(self) -> None:
-        """Wait until all compacted revisions are removed."""
-        if not self._store.is_compacting:
+        """Wait until the revisions that are compacted by now are removed. Raise EtcdError if the disk is full."""
+        if not self.is_running:
             return
         future: asyncio.Future[None] = self._loop.create_future()
-        self._waiting.append(future)
+        self._waiting[future] = self._store.compact_revision
         self.start()
         await future
 
     def stop(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
+        if self._task is not None:
+            self._task.cancel()
         for future in self._waiting:
             future.cancel()
 
-    def _step(self) -> None:
-        if self._store.compaction.is_deleting and self._backend.is_disk_busy():
-            # During a defragmentation, each deletion takes a new page in the store and another in the copy.
-            self._timer = self._loop.call_later(BUSY_POLL_SECONDS, self._step)
-            return
+    async def _run_all(self) -> None:
+        while self._store.is_compacting:
+            try:
+                async with self._schedule.admit(Task.COMPACTION):
+                    await self._run_admitted()
+            except OSError as error:
+                log_warn(self._log, "cannot remove compacted revisions; trying again soon", error=str(error))
+                for future in self._take_waiting(self._store.compact_revision):
+                    future.set_exception(EtcdError(f"compaction: {error}"))
+                await asyncio.sleep(NO_SPACE_RETRY_SECONDS)
+        self._task = None
+        for future in self._take_waiting(self._store.compact_revision):  # a leader's snapshot has ended their run
+            future.set_result(None)
+
+    async def _run_admitted(self) -> None:
+        """Run compactions until none is left that a waiting defragmentation should see."""
+        last_revision: int | None = None
+        while self._store.is_compacting:
+            started, revision = self._loop.time(), self._store.compaction.revision
+            if last_revision is None and self._is_awaited():
+                last_revision = self._store.compact_revision
+            if not await self._remove(revision):
+                return
+            await self._measure()
+            self._finish(revision, self._loop.time() - started)
+            if last_revision is not None and revision >= last_revision:
+                return
+
+    async def _remove(self, revision: int) -> bool:
+        """Run one compaction. Return False if it gives way to a defragmentation before its end. Raise OSError."""
+        pinned_seconds = 0.0
+        while self._store.is_compacting and self._store.compaction.revision == revision:
+            if await self._step(may_grow=pinned_seconds >= COMPACTION_PATIENCE_SECONDS):
+                continue
+            if not self._backend.are_deletions_committed():
+                await self._wait_committed()
+            elif pinned_seconds >= COMPACTION_YIELD_SECONDS and self._is_awaited():
+                return False
+            else:
+                pinned_seconds += SLOW_POLL_SECONDS
+                await asyncio.sleep(SLOW_POLL_SECONDS)
+        return True
+
+    async def _step(self, *, may_grow: bool) -> bool:
+        """Run one slice and its pause. Return False if the backend takes no deletions now."""
         began = self._loop.time()
-        try:
-            is_done = self._store.compact_step(self._batch)
-        except Exception as error:  # a bug or a broken disk: the member stops
-            self._on_failure(error)
-            return
+        count, pause = self._batch, WALK_PAUSE_SECONDS
+        if keys := self._store.compaction.next_deletions(count):
+            count = self._backend.admit_deletions(keys, self._quota_bytes if may_grow else 0)
+            if not count:
+                return False
+            pause = self._pause_seconds * count / self._batch
+        is_done = self._store.compact_step(count)
         took = self._loop.time() - began
         self._pauses.note("compaction", took)
         if not is_done:
             self._metrics.db_compaction_pause_duration_milliseconds.observe(took * 1000)
-            pause = WALK_PAUSE_SECONDS if self._store.compaction.is_walking else self._pause_seconds
-            self._timer = self._loop.call_later(pause, self._step)
-            return
-        self._timer = None
-        self._finish()
+            await self._pause(pause)
+        return True
 
-    def _finish(self) -> None:
-        took = self._loop.time() - self._started
+    async def _pause(self, seconds: float) -> None:
+        """The pause is cut short for a defragmentation, whose client waits."""
+        while seconds > SLOW_POLL_SECONDS and not self._is_awaited():
+            seconds -= SLOW_POLL_SECONDS
+            await asyncio.sleep(SLOW_POLL_SECONDS)
+        await asyncio.sleep(WALK_PAUSE_SECONDS if self._is_awaited() else seconds)
+
+    def _is_awaited(self) -> bool:
+        return self._schedule.has(Task.DEFRAGMENTATION)
+
+    async def _wait_committed(self) -> None:
+        while not self._backend.are_deletions_committed():
+            self._backend.poll(self._loop.time())  # an idle member would begin the commit only at its next tick
+            await asyncio.sleep(COMMIT_POLL_SECONDS)
+
+    async def _measure(self) -> None:
+        if not self._backend.are_deletions_committed():
+            self._backend.commit_soon()
+            await self._wait_committed()
+        with closing(self._backend.end_deletions()) as steps:
+            await run_in_turns(steps)
+
+    def _finish(self, revision: int, took: float) -> None:
         self._metrics.db_compaction_last = self._wall_ns() // 10**9
         self._metrics.db_compaction_total_duration_milliseconds.observe(took * 1000)
-        log_info(
-            self._log,
-            "finished scheduled compaction",
-            compact_revision=self._store.compact_revision,
-            took=Duration(took),
-        )
-        waiting, self._waiting = self._waiting, []
-        for future in waiting:
-            if not future.done():
-                future.set_result(None)
+        log_info(self._log, "finished scheduled compaction", compact_revision=revision, took=Duration(took))
+        for future in self._take_waiting(revision):
+            future.set_result(None)
+
+    def _take_waiting(self, revision: int) -> list[asyncio.Future[None]]:
+        """Return the callers that still wait for `revision` or an older one."""
+        due = [future for future, wanted in self._waiting.items() if wanted <= revision]
+        for future in due:
+            del self._waiting[future]
+        return [future for future in due if not future.done()]

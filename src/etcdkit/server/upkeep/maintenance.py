@@ -11,35 +11,31 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import aclosing, closing
+from contextlib import aclosing, asynccontextmanager, closing
 from typing import Final
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoLeader
-from etcdkit.base.log import Duration, log_info
+from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.export_stream import ExportStream
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.alarm import AlarmStore, name_alarm
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.hash_kv import KvHash
 from etcdkit.state.mvcc.store import Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
-from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.maintenance_rules import Task
 
 # Upstream's snapshotSendBufferSize.
 SNAPSHOT_BLOB_BYTES: Final = 32 * 1024
 SHA256_BYTES: Final = 32
 # So much is passed on in one turn.
 TURN_BYTES: Final = 32 * SNAPSHOT_BLOB_BYTES
-# Each needs a process until the client has received it; further requests wait.
-SNAPSHOTS_AT_ONCE_MAX: Final = 4
-# Each keeps an LMDB read transaction open, and there are only store_version.READERS_MAX in all.
-HASHES_AT_ONCE_MAX: Final = 4
-MAP_POLL_SECONDS: Final = 0.02
 
 
 class Maintenance:
@@ -53,6 +49,7 @@ class Maintenance:
         member_id: int,
         store: Store,
         backend: ServerBackend,
+        schedule: TaskSchedule,
         alarms: AlarmStore,
         membership: ClusterMembership,
         quota: Quota,
@@ -68,8 +65,7 @@ class Maintenance:
         self._membership = membership
         self._quota = quota
         self._metrics = metrics
-        self._snapshot_slots = asyncio.Semaphore(SNAPSHOTS_AT_ONCE_MAX)
-        self._hash_slots = asyncio.Semaphore(HASHES_AT_ONCE_MAX)
+        self._schedule = schedule
         self._log = log
 
     def status(self) -> rpc_pb2.StatusResponse:
@@ -97,13 +93,22 @@ class Maintenance:
             response.errors.append(f"memberID:{alarm.memberID} alarm:{name_alarm(alarm.alarm)} ")
         return response
 
+    @asynccontextmanager
+    async def _run(self, task: Task, name: str) -> AsyncIterator[None]:
+        """Wait until the task may run. If it fails, only its request does, and the log has the cause."""
+        try:
+            async with self._schedule.admit(task):
+                yield
+        except (JobError, OSError) as error:
+            log_warn(self._log, f"{name} failed", error=str(error))
+            raise EtcdError(str(error) if isinstance(error, JobError) else f"{name}: {error}") from error
+
     async def hash(self) -> tuple[int, int]:
         """Return the CRC32C of the whole store, and its revision."""
-        async with self._hash_slots:
-            await self._let_map_grow()
+        async with self._run(Task.HASH, "hash"):
             started = self._loop.time()
             revision = self._store.current_revision
-            job = self._start_hash()
+            job = self._backend.start_hash()
             try:
                 while not job.step():
                     await asyncio.sleep(0)
@@ -112,21 +117,9 @@ class Maintenance:
         self._metrics.hash_duration_seconds.observe(self._loop.time() - started)
         return job.crc, revision
 
-    async def _let_map_grow(self) -> None:
-        """Wait while the store's map must grow: hashes that overlap would prevent that until it is full."""
-        while self._backend.is_map_waiting:
-            await asyncio.sleep(MAP_POLL_SECONDS)
-
-    def _start_hash(self) -> HashJob:
-        try:
-            return self._backend.start_hash()
-        except JobError as error:
-            raise EtcdError(str(error)) from error
-
     async def hash_kv(self, revision: int) -> KvHash:
         """Return the hash of the key history up to `revision`; 0 means the current one. Raise EtcdError."""
-        async with self._hash_slots:
-            await self._let_map_grow()
+        async with self._run(Task.HASH, "hash"):
             started = self._loop.time()
             with closing(self._store.hash_steps(revision)) as steps:
                 while True:
@@ -136,20 +129,20 @@ class Maintenance:
                         self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
                         result: KvHash = done.value
                         return result
-                    except JobError as error:
-                        raise EtcdError(str(error)) from error
                     await asyncio.sleep(0)
 
     async def defragment(self) -> None:
-        """Give free pages back to the file system. Other requests are served meanwhile."""
+        """Give free space back to the file system. Other requests are served meanwhile."""
+        async with self._run(Task.DEFRAGMENTATION, "defragmentation"):
+            await self._defragment()
+
+    async def _defragment(self) -> None:
         started = self._loop.time()
         before = self._backend.size_bytes()
         log_info(self._log, "defragmenting", current_db_size_bytes=before)
         self._metrics.defrag_inflight += 1
         try:
             await wait_job(self._backend, self._backend.start_defragment().poll)
-        except JobError as error:
-            raise EtcdError(str(error)) from error
         finally:
             self._metrics.defrag_inflight -= 1
         took = self._loop.time() - started
@@ -169,14 +162,9 @@ class Maintenance:
         """
         if self._alarms.is_raised(rpc_pb2.CORRUPT):
             raise Corrupt
-        try:
-            async with self._snapshot_slots, aclosing(self._export()) as responses:
-                async for response in responses:
-                    yield response
-        except JobError as error:
-            raise EtcdError(str(error)) from error
-        except OSError as error:  # for example no free descriptor: only this request fails, not the member
-            raise EtcdError(f"snapshot: {error}") from error
+        async with self._run(Task.CLIENT_SNAPSHOT, "snapshot"), aclosing(self._export()) as responses:
+            async for response in responses:
+                yield response
 
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""

@@ -13,7 +13,9 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.environment import Environment
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.maintenance_rules import Task
 
 INTERVAL_SECONDS: Final = 24 * 3600.0
 # A store of 10 GB takes about an hour and a half.
@@ -23,31 +25,33 @@ BYTES_PER_SECOND: Final = 2_000_000
 class Scrub:
     """`last_success_seconds` is a Unix time; it stays 0 if the store has no checksums."""
 
-    def __init__(self, environment: Environment, backend: ServerBackend, tasks: TaskOwner) -> None:
+    def __init__(
+        self, environment: Environment, backend: ServerBackend, schedule: TaskSchedule, tasks: TaskOwner
+    ) -> None:
         self._environment = environment
         self._backend = backend
         self._tasks = tasks
         self._began_at = environment.loop.time()
-        self._is_running = False
+        self._schedule = schedule
         self.last_success_seconds = environment.wall_ns() / 1e9 if backend.has_checksums else 0.0
 
     def tick(self, now: float) -> None:
         """Start a scrub if one is due."""
-        if now >= self._began_at + INTERVAL_SECONDS and not self._is_running and self._backend.has_checksums:
-            self._began_at, self._is_running = now, True
+        is_due = now >= self._began_at + INTERVAL_SECONDS
+        if is_due and self._backend.has_checksums and not self._schedule.has(Task.SCRUB):
+            self._began_at = now
             self._tasks.start(self._run())
 
     async def _run(self) -> None:
         verified_bytes = 0
         try:
-            with closing(self._backend.start_scrub()) as steps:
-                for size in steps:
-                    verified_bytes += size
-                    await asyncio.sleep(size / BYTES_PER_SECOND)
+            async with self._schedule.admit(Task.SCRUB):
+                with closing(self._backend.start_scrub()) as steps:
+                    for size in steps:
+                        verified_bytes += size
+                        await asyncio.sleep(size / BYTES_PER_SECOND)
         except StorageError as error:  # not always damage: clients may have taken all read transactions
             log_warn(self._environment.log, "failed to scrub the store", error=str(error))
             return
-        finally:
-            self._is_running = False
         self.last_success_seconds = self._environment.wall_ns() / 1e9
         log_info(self._environment.log, "scrubbed the store; it is intact", bytes=verified_bytes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
 from etcdkit.base.tasks import TaskOwner
@@ -11,7 +12,7 @@ from etcdkit.server.environment import Environment
 from etcdkit.server.membership.peer_requests import PeerHash, PeerHashes
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
-from etcdkit.server.requests.quota import Quota
+from etcdkit.server.requests.quota import UNLIMITED_BYTES, Quota
 from etcdkit.server.requests.service import Service
 from etcdkit.server.settings import ServerSettings
 from etcdkit.server.upkeep.auto_compaction import AutoCompaction
@@ -20,6 +21,7 @@ from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.server.upkeep.corruption_check import CorruptionChecks
 from etcdkit.server.upkeep.corruption_monitor import CorruptionMonitor
 from etcdkit.server.upkeep.maintenance import Maintenance
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.server.upkeep.scrub import Scrub
 from etcdkit.server.upkeep.space_guard import SpaceGuard
 from etcdkit.state.apply.state_machine import StateMachine
@@ -39,6 +41,7 @@ class Upkeep:
         state: StateMachine,
         backend: ServerBackend,
         *,
+        schedule: TaskSchedule,
         raft: RaftNode,
         service: Service,
         quota: Quota,
@@ -58,11 +61,13 @@ class Upkeep:
             loop=loop,
             store=state.store,
             backend=backend,
+            schedule=schedule,
+            quota_bytes=quota.limit_bytes or UNLIMITED_BYTES,
             batch=settings.compaction_batch,
             pause_seconds=settings.compaction_pause_seconds,
             metrics=metrics,
             pauses=pauses,
-            on_failure=tasks.fail,
+            tasks=tasks,
             log=log,
             wall_ns=environment.wall_ns,
         )
@@ -74,25 +79,29 @@ class Upkeep:
             member_id=member_id,
             store=state.store,
             backend=backend,
+            schedule=schedule,
             alarms=state.alarms,
             membership=state.membership,
             quota=quota,
             metrics=metrics,
             log=log,
         )
+        self._guard_space(backend, quota, raft, log)
+        self.scrub = Scrub(environment, backend, schedule, tasks)
+        self._look_for_corruption(environment, state, raft, member_id)
+
+    def _guard_space(self, backend: ServerBackend, quota: Quota, raft: RaftNode, log: logging.Logger) -> None:
         self._space = SpaceGuard(
-            settings.reclaim_space_at_percent,
+            self._settings.reclaim_space_at_percent,
             backend=backend,
-            store=state.store,
+            store=self._store,
             quota=quota,
             raft=raft,
-            service=service,
+            service=self._service,
             maintenance=self.maintenance,
-            tasks=tasks,
+            tasks=self._tasks,
             log=log,
         )
-        self.scrub = Scrub(environment, backend, tasks)
-        self._look_for_corruption(environment, state, raft, member_id)
 
     def _look_for_corruption(
         self, environment: Environment, state: StateMachine, raft: RaftNode, member_id: int

@@ -35,6 +35,8 @@ from etcdkit.storage.schema.revisions import encode_revision
 
 # Records to delete are kept in groups of so many neighbouring revisions: packed, because then a million need 20 MB.
 GROUP_REVISIONS: Final = 64
+# Records that are sorted in one step: a whole group, unless it has a large deletion.
+SORT_RECORDS: Final = 128 * GROUP_REVISIONS
 # Keys that one step of the walk checks at most: about 2 ms, nearly all of it cache misses.
 WALK_KEYS: Final = 500
 
@@ -44,13 +46,14 @@ class Compaction:
 
     def __init__(self, keyspace: Keyspace, is_hashed: bool) -> None:
         self._keyspace = keyspace
-        self._revision = -1  # of this run
-        self._requested = -1  # Invariant: at least `_revision`.
+        self.revision = -1  # of this run
+        self._requested = -1  # Invariant: at least `revision`.
         self._bound = b""
         self._next_key = b""  # The walk continues here. Invariant: all keys below it are done.
         # Records that are no longer in the index, but still in the backend, by the number of their group.
         self._removed: defaultdict[int, bytearray] = defaultdict(bytearray)
         self._groups: list[int] = []  # a heap of the groups' numbers, once the walk is over
+        self._next: list[bytes] = []  # the keys in the backend of the records to delete next, sorted
         self.is_running = False
         self.is_walking = False  # otherwise it removes records from the backend
         self.hashes = CompactionHashes(keyspace, is_hashed)
@@ -66,15 +69,20 @@ class Compaction:
 
     def resume(self, revision: int) -> None:
         """Begin the walk; the backend has the request already."""
-        self._revision = self._requested = revision
+        self.revision = self._requested = revision
         self._bound = bound_after(revision)
         self._next_key = b""
         self.is_running = self.is_walking = True
 
-    @property
-    def is_deleting(self) -> bool:
-        """Whether the next step changes the backend."""
-        return self.is_running and not self.is_walking and not self.hashes.are_due
+    def next_deletions(self, batch: int) -> list[bytes]:
+        """Return the sorted keys that `step(batch)` would delete from the backend. A smaller batch takes the first."""
+        if self.is_walking or self.hashes.are_due:
+            return []
+        if len(self._next) < batch:
+            while self._groups and len(self._next) < batch:
+                self._next += self._take_oldest()
+            self._next.sort()
+        return self._next[:batch]
 
     def step(self, batch: int) -> bool:
         """Check up to `batch` keys, or delete `batch` records. Return whether nothing is left to do."""
@@ -84,7 +92,7 @@ class Compaction:
             self.hashes.step()
         elif not self.is_walking:
             self._remove(batch)
-        elif self._revision <= self._keyspace.oldest_hold():
+        elif self.revision <= self._keyspace.oldest_hold():
             self._walk(batch)
         return not self.is_running
 
@@ -94,7 +102,7 @@ class Compaction:
         batch = left = min(batch, WALK_KEYS)
         keys = index.order.between(self._next_key, None, batch)
         for key in keys:
-            dropped = index.compact(key, self._bound, self._revision, left)
+            dropped = index.compact(key, self._bound, self.revision, left)
             for record in dropped:
                 removed[main_of(record) // GROUP_REVISIONS] += record
             left -= len(dropped)
@@ -106,22 +114,24 @@ class Compaction:
             self._groups = list(removed)
             heapify(self._groups)
 
+    def _take_oldest(self) -> list[bytes]:
+        group = self._removed[self._groups[0]]
+        records = bytes(group[: SORT_RECORDS * RECORD_BYTES])
+        del group[: len(records)]
+        if not group:
+            del self._removed[heappop(self._groups)]
+        return [disk_key(records[at : at + RECORD_BYTES]) for at in range(0, len(records), RECORD_BYTES)]
+
     def _remove(self, batch: int) -> None:
         """Delete the oldest of the removed records from the backend."""
-        backend, left = self._keyspace.backend, batch
-        while self._groups and left:
-            group = self._removed[self._groups[0]]
-            records = bytes(group[: left * RECORD_BYTES])
-            for at in range(0, len(records), RECORD_BYTES):
-                backend.delete(KEY, disk_key(records[at : at + RECORD_BYTES]))
-            left -= len(records) // RECORD_BYTES
-            del group[: len(records)]
-            if not group:
-                del self._removed[heappop(self._groups)]
-        self._keyspace.counters.compacted_keys += batch - left
-        if not self._groups:
-            backend.put(META, FINISHED_COMPACT_REVISION, encode_revision(self._revision, 0))
+        backend, keys = self._keyspace.backend, self.next_deletions(batch)
+        for key in keys:
+            backend.delete(KEY, key)
+        del self._next[:batch]
+        self._keyspace.counters.compacted_keys += len(keys)
+        if not self._groups and not self._next:
+            backend.put(META, FINISHED_COMPACT_REVISION, encode_revision(self.revision, 0))
             self.is_running = False
-            if self._requested > self._revision:
+            if self._requested > self.revision:
                 self.resume(self._requested)
         backend.end_batch()

@@ -30,6 +30,7 @@ from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.checksums.scrub import scrub_steps
 from etcdkit.storage.backend.committer import Committer
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
+from etcdkit.storage.backend.deletion_budget import DeletionBudget
 from etcdkit.storage.backend.hashing import HashJob
 from etcdkit.storage.backend.jobs.defragment_job import DefragmentJob
 from etcdkit.storage.backend.jobs.export_job import ExportJob
@@ -75,6 +76,7 @@ class Backend(Layers):
             batch_interval_seconds=batch_interval_seconds,
             batch_limit=batch_limit,
         )
+        self._deletions = DeletionBudget(self, self._committer)
         self._next_reader_check = 0.0
         self._is_closed = False
 
@@ -210,6 +212,26 @@ class Backend(Layers):
             self._cleanup.close()
             self._store.close()
 
+    # -- compaction
+
+    def admit_deletions(self, keys: list[bytes], quota_bytes: int) -> int:
+        """Return how many of these sorted revisions may be deleted now. The caller must delete them at once.
+
+        Beside older readers, the file may grow while it is far below `quota_bytes`. Raise OSError if the disk is full.
+        """
+        try:
+            return self._deletions.admit(self._reader, keys, quota_bytes)
+        except lmdb.Error as error:
+            self._poison(error)
+
+    def are_deletions_committed(self) -> bool:
+        """Return whether all admitted deletions are on disk."""
+        return self._deletions.is_committed(self._reader)
+
+    def end_deletions(self) -> Generator[None, None, None]:
+        """Return the steps that bring `size_in_use_bytes` up to date after a compaction."""
+        return self._deletions.end_steps()
+
     # -- background jobs
 
     def start_export(self, on_decided: Callable[[], None] | None = None, is_native: bool = False) -> ExportJob:
@@ -222,7 +244,7 @@ class Backend(Layers):
         return job
 
     def start_defragment(self) -> DefragmentJob:
-        """Begin to replace the store by a compact copy. poll() advances the job; the job's poll() tells the end."""
+        """Begin to replace the store by a repacked copy. poll() advances the job; the job's poll() tells the end."""
         job = DefragmentJob(self._committer, self._store, map_size=self._map_size)
         self._jobs.add(job)
         return job

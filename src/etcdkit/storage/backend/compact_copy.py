@@ -1,4 +1,4 @@
-"""A compact copy of the store: its LMDB file without the free pages. Defragmentation and native snapshots use it.
+"""A compact copy of the store: its LMDB file without the free pages. Native snapshots stream it.
 
 LMDB copies pages without checking them, so a copy would carry corruption along. Three checks prevent that:
 
@@ -13,25 +13,25 @@ import os
 import struct
 from collections.abc import Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
-from pathlib import Path
 from typing import Final
 
+import lmdb
+
 from etcdkit.base import system
-from etcdkit.base.disk_space import check_room, reserve_for
-from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
+from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.pages.page_file import BRANCH, HEADER_BYTES, LEAF, OVERFLOW
 from etcdkit.storage.backend.reader import BackendReader
-from etcdkit.storage.backend.store_version import StoreVersion
 
 # A multiple of every page size, and at least the two meta pages.
 PIECE_BYTES: Final = 256 * 1024
-# A sync of the WAL may have to wait for all that the copy has written and not synced.
-SYNC_BYTES: Final = 16 * 1024 * 1024
 
+_LEAK_TEXT: Final = "the store has pages that are neither used nor free"
 _LAST_PAGE_OFFSET: Final = 136  # in a meta page
 _PAGE_HEAD: Final = struct.Struct("<10xHHH")
+
+
+class CopyUnavailable(Exception):
+    """LMDB cannot copy these pages. That is no sign of corruption: the records can be copied one by one."""
 
 
 def verify_store(reader: BackendReader) -> None:
@@ -57,22 +57,34 @@ class CompactCopy:
     """
 
     def __init__(self, reader: BackendReader) -> None:
+        """Raise CopyUnavailable, too."""
+        if not lmdb.version(subpatch=True)[3]:
+            raise CopyUnavailable("this py-lmdb lacks its own patches to LMDB, and cannot copy a given transaction")
         verify_store(reader)
         self._version = reader.version
         self._page_bytes = int(self._version.env.stat()["psize"])
         self._pieces = _read_pieces(reader)
-        self._first = next(self._pieces)
+        try:
+            self._first = next(self._pieces)
+        except lmdb.IncompatibleError as error:  # in a small store, LMDB finds a leak before it writes anything
+            raise CopyUnavailable(_LEAK_TEXT) from error
         (last_page,) = struct.unpack_from("<Q", self._first, self._page_bytes + _LAST_PAGE_OFFSET)
         self.size: int = (last_page + 1) * self._page_bytes
         if self.size > self._version.file_bytes():
             self.close()
             raise self._version.damaged("it has more free pages than pages")
+        if self.size > self._version.used_bytes(reader.txn):
+            self.close()
+            raise CopyUnavailable(_LEAK_TEXT)
 
     def __iter__(self) -> Iterator[bytes]:
         piece, remaining = self._first, self.size
         head = 2 * self._page_bytes
         while piece:
-            following = next(self._pieces, b"")  # LMDB reports a failure last
+            try:
+                following = next(self._pieces, b"")  # LMDB reports a failure last
+            except lmdb.IncompatibleError as error:  # there is no leak, so a page has a wrong length
+                raise self._version.damaged(str(error)) from error
             remaining -= len(piece)
             if remaining < len(following) or (remaining and not following):
                 raise self._version.damaged("its used and free pages do not add up")
@@ -105,6 +117,8 @@ def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
     def write() -> None:
         try:
             reader.version.env.copyfd(write_end, compact=True, txn=reader.txn)
+        except lmdb.IncompatibleError:
+            raise  # the pages do not add up; the caller knows whether that is a leak
         except LMDB_DAMAGE as error:
             raise reader.version.damaged(str(error)) from error
         finally:
@@ -116,30 +130,3 @@ def _read_pieces(reader: BackendReader) -> Generator[bytes, None, None]:
         while piece := pipe.read(PIECE_BYTES):
             yield piece
         written.result()
-
-
-def write_copy(reader: BackendReader, version_path: Path) -> None:
-    """Write a synced copy as the file of a new store version. Raise StoreDamaged, lmdb.Error or OSError."""
-    directory = version_path.parent
-    size = reader.version.used_bytes(reader.txn)
-    check_room(directory, size, reserve_bytes=reserve_for(size))
-    descriptor = os.open(version_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with open(descriptor, "wb") as file, closing(CompactCopy(reader)) as copy:
-        for piece in copy:
-            # The member goes on writing to the same disk.
-            check_room(directory, copy.size - file.tell(), reserve_bytes=reserve_for(size))
-            file.write(piece)
-            if file.tell() % SYNC_BYTES == 0 or file.tell() == copy.size:
-                file.flush()
-                system.fdatasync(descriptor)
-
-
-def verify_copy(original: StoreVersion, version_path: Path) -> None:
-    """Raise StorageError unless the copy has the records of `original`. That is never StoreDamaged."""
-    try:
-        copy = StoreVersion(version_path, readonly=True, is_shared=False, has_checksums=original.has_checksums)
-        copy.expected_totals = original.expected_totals[:]
-        with closing(copy), closing(BackendReader(copy)) as reader:
-            verify_store(reader)
-    except StoreDamaged as error:
-        raise StorageError(f"the records of {original.path} are intact, but their copy is not: {error.what}") from error

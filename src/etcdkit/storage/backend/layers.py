@@ -70,6 +70,8 @@ class Layers:
         # A member reads the bucket `key` anyway, to build its index.
         self._reader.verify([bucket for bucket in buckets.ALL if bucket != buckets.KEY])
         self._read_indexes()
+        version.slack.measure(self._reader.txn)
+        self.renew_size_in_use()
 
     # -- writing
 
@@ -214,8 +216,12 @@ class Layers:
         return self._file_bytes + self.live_bytes + self._frozen_bytes
 
     def size_in_use_bytes(self) -> int:
-        """Return the size without free pages: etcd's dbSizeInUse."""
+        """Return the estimated size after a defragmentation: etcd's dbSizeInUse."""
         return self._used_bytes + self.live_bytes + self._frozen_bytes
+
+    def renew_size_in_use(self) -> None:
+        """Take over the store version's latest estimate."""
+        self._used_bytes = min(self._file_bytes, self.version.packed_bytes(self._reader.txn))
 
     def overhead_bytes(self) -> int:
         """Return by how much the same content is larger here than in bbolt: a page for each bucket, and checksums."""
@@ -312,7 +318,7 @@ class Layers:
         self._checksum_bytes = max(self._checksum_bytes, self.version.checksum_bytes(self._reader.txn))
         self._page_bytes = int(self.version.env.stat()["psize"])
         self._file_bytes = self.version.file_bytes()
-        self._used_bytes = min(self._file_bytes, self.version.used_bytes(self._reader.txn))
+        self.renew_size_in_use()
 
     def _poison(self, error: Exception) -> NoReturn:
         failure = error if isinstance(error, StorageError) else StorageError(f"backend: {error}")

@@ -1,6 +1,6 @@
 """Offline access to the store of a stopped member: reading all of it, and defragmentation.
 
-Defragmentation takes the same steps as the online one (`defragment_job`), without the waiting: a compact copy becomes
+Defragmentation takes the same steps as the online one (`defragment_job`), without the waiting: a repacked copy becomes
 the next store version. After a crash at any moment either the old or the new one is current.
 """
 
@@ -103,7 +103,7 @@ def defragment_store(
 
 
 def _replace_by_copy(store: StoreFolder, old: StoreVersion) -> StoreSize:
-    from etcdkit.storage.backend.compact_copy import verify_copy, write_copy  # a member's start does not need them
+    from etcdkit.storage.backend.repack import verify_copy, write_copy  # a member's start does not need them
 
     path = store.begin_version()
     try:
@@ -120,4 +120,5 @@ def _replace_by_copy(store: StoreFolder, old: StoreVersion) -> StoreSize:
 def _size_of(version: StoreVersion) -> StoreSize:
     total = version.path.stat().st_size
     with version.env.begin() as txn:
-        return StoreSize(total, min(version.used_bytes(txn), total))
+        version.slack.measure(txn)
+        return StoreSize(total, min(version.packed_bytes(txn), total))

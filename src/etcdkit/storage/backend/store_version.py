@@ -23,7 +23,6 @@ from typing import Any, Final
 import lmdb
 
 from etcdkit.base import system
-from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.files import sync_directory
 from etcdkit.base.invariant import InUse, StorageError, TooNew
 from etcdkit.storage.backend.checksums.blocks import DATABASE, ID_KEY, SCHEMA_KEY, decode_schema, items_of_empty_store
@@ -38,7 +37,10 @@ from etcdkit.storage.backend.map_size import (
 )
 from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT, is_lmdb, read_format
 from etcdkit.storage.backend.pages.page_check import check_pages
+from etcdkit.storage.backend.pages.page_file import PageFile
+from etcdkit.storage.backend.pages.slack import Slack
 from etcdkit.storage.backend.pages.wholeness import check_whole
+from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal.files import make_directory, preallocate, storage_errors
 
@@ -95,6 +97,8 @@ class StoreVersion:
             )
             try:
                 self._open_databases(is_new=not file_bytes, has_checksums=has_checksums)
+                self.pages = PageFile(path)  # later, the path may name another version
+                self.slack = Slack(self.pages)
             except BaseException:
                 self.env.close()
                 raise
@@ -148,11 +152,21 @@ class StoreVersion:
     def used_bytes(self, txn: Any) -> int:
         """Return the size of the pages that hold data in `txn`: all databases, and the two meta pages."""
         stats = [self.env.stat(), *[txn.stat(db) for db in self.dbs]]
-        return int(2 * stats[0]["psize"]) + sum(map(_database_bytes, stats)) + self.checksum_bytes(txn)
+        return int(2 * stats[0]["psize"]) + sum(map(database_bytes, stats)) + self.checksum_bytes(txn)
+
+    def packed_bytes(self, txn: Any) -> int:
+        """Return the estimated size after a defragmentation."""
+        return self.used_bytes(txn) - self.slack.size_bytes(txn)
+
+    def oldest_reader(self) -> int:
+        """Return the number of the oldest commit that any process reads. One must be reading."""
+        # A table of process, thread and commit. A slot without a transaction has "-".
+        commits = [line.split()[-1] for line in self.env.readers().splitlines()]
+        return min(int(commit) for commit in commits if commit.isdigit())
 
     def checksum_bytes(self, txn: Any) -> int:
         """Return the size of the pages that hold checksums in `txn`."""
-        return _database_bytes(txn.stat(self.checksums_db)) if self.has_checksums else 0
+        return database_bytes(txn.stat(self.checksums_db)) if self.has_checksums else 0
 
     def find_larger_map(self, file_bytes: int) -> int | None:
         """Return the size to which the map should grow for such a file; None if it need not, or cannot."""
@@ -174,6 +188,7 @@ class StoreVersion:
 
     def close(self) -> None:
         """Close the environment. No transaction may be open."""
+        self.pages.close()
         self.env.close()
 
 
@@ -257,7 +272,7 @@ class StoreFolder:
             os.link(file, path)
             return path
         size = file.stat().st_size
-        check_room(self.directory, size, reserve_bytes=reserve_for(size))
+        check_copy(self.directory, store_bytes=size, missing_bytes=size)
         try:
             shutil.copyfile(file, path)
         except BaseException:
@@ -268,7 +283,7 @@ class StoreFolder:
     def _check_room_for_copy(self, old: StoreVersion) -> None:
         with old.env.begin() as txn:
             size = old.used_bytes(txn)
-        check_room(self.directory, size, reserve_bytes=reserve_for(size))
+        check_copy(self.directory, store_bytes=size, missing_bytes=size)
 
     def finish_version(self, version: StoreVersion) -> None:
         """Make a completely built version the current one, durably. No other process may be opening the store."""
@@ -340,7 +355,7 @@ def _take_lock(file: Path, *, is_shared: bool) -> int:
     raise InUse(f"the store {file} is in use by another process")
 
 
-def _database_bytes(stat: Any) -> int:
+def database_bytes(stat: Any) -> int:
     return int((stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * stat["psize"])
 
 

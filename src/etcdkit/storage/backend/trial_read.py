@@ -10,7 +10,7 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
-from etcdkit.storage.backend.compact_copy import CompactCopy, verify_store
+from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable, verify_store
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.child_process import EXIT_DAMAGED, child_environment, find_damage
 from etcdkit.storage.backend.reader import BackendReader
@@ -32,9 +32,12 @@ def _read(file: Path, *, has_checksums: bool) -> None:
         verify_store(reader)
         return
     # A copy also checks the page heads, on which a write may have crashed.
-    with closing(CompactCopy(reader)) as copy:
-        for _ in copy:
-            continue
+    try:
+        with closing(CompactCopy(reader)) as copy:
+            for _ in copy:
+                continue
+    except CopyUnavailable:
+        verify_store(reader)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,6 @@ from typing import Any
 
 import lmdb
 
-from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.file_digest import has_digest, matches_digest
 from etcdkit.base.invariant import StorageError, TooNew
 from etcdkit.storage.backend.chunks import take_chunk
@@ -27,6 +26,7 @@ from etcdkit.storage.backend.store_version import StoreFolder, StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
 from etcdkit.storage.bolt.pages import BoltError
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.rescue_command import rescue_hint
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.schema.buckets import Bucket
@@ -99,7 +99,7 @@ def _fill(version: StoreVersion, reader: BoltReader, on_progress: Callable[[int]
 def _check_room_for_commit(version: StoreVersion, txn: Any) -> None:
     """Raise OSError. The size of the bbolt file does not tell how large the store will be."""
     size = version.used_bytes(txn)
-    check_room(version.path.parent, max(0, size - version.file_bytes()), reserve_bytes=reserve_for(size))
+    check_copy(version.path.parent, store_bytes=size, missing_bytes=size - version.file_bytes())
 
 
 def _check_items(bucket: Bucket, items: list[tuple[bytes, bytes]]) -> None:

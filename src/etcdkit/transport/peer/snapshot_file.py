@@ -26,10 +26,10 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base import system
-from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.file_digest import DIGEST_BYTES
 from etcdkit.base.files import sync_directory
 from etcdkit.base.tasks import run_on_thread
+from etcdkit.storage.maintenance_rules import check_copy
 
 # Received bytes that may wait. They are joined for one write, and from 4 MiB on, each join would need fresh pages.
 WAITING_BYTES_MAX: Final = 2 << 20
@@ -120,7 +120,7 @@ class SnapshotFile:
 
     def _open(self, expected_bytes: int) -> None:
         copies = 1 if self._is_native else 2
-        check_room(self._directory, copies * expected_bytes, reserve_bytes=reserve_for(expected_bytes))
+        check_copy(self._directory, store_bytes=expected_bytes, missing_bytes=copies * expected_bytes)
         for _ in range(_NAMES_TRIED_MAX):
             path = os.path.join(self._directory, f"tmp{self._rng.randrange(1 << 32)}")
             try:
@@ -133,7 +133,7 @@ class SnapshotFile:
 
     def _write(self, pieces: list[bytes]) -> None:
         data = b"".join(pieces)
-        check_room(self._directory, len(data), reserve_bytes=reserve_for(self.size_bytes + len(data)))
+        check_copy(self._directory, store_bytes=self.size_bytes + len(data), missing_bytes=len(data))
         view = memoryview(data)
         while view:
             view = view[os.write(self._fd, view) :]

@@ -16,7 +16,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message, Snapshot
 from etcdkit.raft.constants import MSG_APP_RESP, MSG_SNAP
 from etcdkit.server.snapshot.export_stream import ExportStream
-from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, RETRY_SECONDS, SENDS_AT_ONCE_MAX, SnapshotSender
+from etcdkit.server.snapshot.send import CATCH_UP_SECONDS, RETRY_SECONDS, SnapshotSender
 from etcdkit.state.members import Member
 from etcdkit.state.members.change import add_change
 from etcdkit.state.request import proposal as kinds
@@ -24,12 +24,14 @@ from etcdkit.state.request.proposal import decode_entry_data
 from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.bolt.reader import BoltReader
+from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, Task
 from etcdkit.storage.schema import buckets
 from tests.unit.event_loop import run, until
 from tests.unit.server.member_on_disk import MemberOnDisk, RecordingNetwork, open_member
 from tests.unit.storage.stored import read_consistent_index
 
 FOLLOWER = Member(id=0xF0, peer_urls=("http://127.0.0.1:23499",), is_learner=True)
+SENDS_AT_ONCE_MAX = AT_ONCE_MAX[Task.FOLLOWER_SNAPSHOT]
 
 
 class HeldNetwork(RecordingNetwork):
@@ -65,6 +67,7 @@ class Leader:
         self.now = 0.0
         self.sender = SnapshotSender(
             backend=member.backend,
+            schedule=member.schedule,
             v2store=member.state.v2store,
             raft=member.raft,
             replay=member.replay,

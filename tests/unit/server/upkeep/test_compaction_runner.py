@@ -12,9 +12,11 @@ import pytest
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.log import silent_logger
+from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
+from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.state.mvcc.store import Store
 from tests.unit.event_loop import run, until
 from tests.unit.state.mvcc.store_on_disk import open_store
@@ -29,11 +31,13 @@ class Fixture:
             loop=asyncio.get_running_loop(),
             store=store,
             backend=store.backend,
+            schedule=TaskSchedule(store.backend),
+            quota_bytes=0,
             batch=2,
             pause_seconds=0.0,
             metrics=self.metrics,
             pauses=Pauses(self.metrics.pause_duration_seconds, silent_logger(), time.monotonic),
-            on_failure=self.failures.append,
+            tasks=TaskOwner(self.failures.append),
             log=silent_logger(),
         )
 
@@ -59,7 +63,7 @@ def test_a_compaction_runs_to_its_end_slice_by_slice(tmp_path: Path) -> None:
             fixture.store.compact(9)
             fixture.runner.start()
             assert fixture.store.is_compacting, "nothing is done in the turn that asks"
-            await until(lambda: not fixture.store.is_compacting)
+            await until(lambda: not fixture.runner.is_running)
 
             assert fixture.store.counters.compacted_keys == 7
             assert finished(fixture) == 1
@@ -89,7 +93,7 @@ def test_with_nothing_to_do_nobody_waits(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_a_newer_compaction_joins_the_one_that_runs(tmp_path: Path) -> None:
+def test_a_newer_compaction_follows_the_one_that_runs(tmp_path: Path) -> None:
     async def scenario() -> None:
         with open_fixture(tmp_path) as fixture:
             fixture.put(9)
@@ -100,7 +104,7 @@ def test_a_newer_compaction_joins_the_one_that_runs(tmp_path: Path) -> None:
             fixture.runner.start()
             await fixture.runner.wait_finished()
 
-            assert (fixture.store.counters.compacted_keys, finished(fixture)) == (7, 1)
+            assert (fixture.store.counters.compacted_keys, finished(fixture)) == (7, 2)
 
     run(scenario())
 

@@ -30,8 +30,8 @@ class Checks:
     async def check(self) -> None:
         self.now += CHECK_SECONDS
         self.server.upkeep.tick(self.now)
-        await until(lambda: not (self.server.upkeep._space._is_busy or self.server.store.is_compacting))
-        self.server.backend.flush()  # only then the removed revisions count as free space
+        await until(lambda: not (self.server.upkeep._space._is_busy or self.server.upkeep.compactions.is_running))
+        self.server.backend.flush()
 
 
 async def put(server: Server, key: bytes, size: int, count: int) -> None:

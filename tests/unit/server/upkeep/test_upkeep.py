@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import signal
 from pathlib import Path
 from typing import Any
 
@@ -37,28 +35,6 @@ def test_an_applied_compaction_removes_the_old_revisions(tmp_path: Path) -> None
             await until(lambda: not server.store.is_compacting)
 
             assert server.store.counters.compacted_keys == 3
-
-    run(scenario())
-
-
-@pytest.mark.parametrize("last_signal", [signal.SIGCONT, signal.SIGKILL])
-def test_a_compaction_deletes_nothing_until_a_defragmentation_has_ended(tmp_path, last_signal):
-    async def scenario():
-        async with running_server(tmp_path) as (server, _):
-            for _ in range(5):
-                await server.service.call(kinds.PUT, PutRequest(key=b"a"))
-            job = server.backend.start_defragment()
-            await until(lambda: job._original is not None)
-            job._child.process.send_signal(signal.SIGSTOP)
-
-            await server.service.call(kinds.COMPACTION, CompactionRequest(revision=5))
-            await until(lambda: not server.store.compaction.is_walking)
-            await asyncio.sleep(0.1)
-            assert (server.store.compact_revision, server.store.counters.compacted_keys) == (5, 0)
-
-            job._child.process.send_signal(last_signal)
-            await server.upkeep.compactions.wait_finished()
-            assert job.is_over() and server.store.counters.compacted_keys == 3
 
     run(scenario())
 

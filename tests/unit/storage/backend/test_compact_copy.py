@@ -6,15 +6,19 @@ import random
 import struct
 from contextlib import closing
 
+import lmdb
 import pytest
 
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.compact_copy import CompactCopy
+from etcdkit.storage.backend.compact_copy import CompactCopy, CopyUnavailable
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.backend.offline import defragment_store
 from etcdkit.storage.backend.pages.file_format import OWN_FORMAT
-from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, kind_of
+from etcdkit.storage.backend.pages.page_file import BRANCH, LEAF, NO_PAGE, kind_of
 from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.trial_read import read_in_child
+from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.native_format import NATIVE_FORMAT
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import LEASE
@@ -102,3 +106,30 @@ def test_corruption_that_a_native_export_finds_stops_the_sender(tmp_path):
             export_to_file(backend, tmp_path / "sent", is_native=True)
         with pytest.raises(StoreDamaged):
             backend.poll(0.0)
+
+
+@pytest.mark.parametrize("value_bytes", [10, 6 << 20])  # LMDB reports the leak before its first write, or after
+def test_a_store_with_leaked_pages_is_sent_as_bbolt_and_repacked(tmp_path, value_bytes):
+    with closing(Backend.open(tmp_path)) as backend:
+        backend.put(LEASE, b"name", bytes(value_bytes))
+        backend.end_entry(1, 1)
+    path = backend.version.path
+    with path.open("r+b") as file:
+        for meta in (0, mmap.PAGESIZE):  # its tree of free pages becomes empty
+            os.pwrite(file.fileno(), struct.pack("<H5Q", 0, 0, 0, 0, 0, NO_PAGE), meta + 46)
+
+    read_in_child(path, has_checksums=True)
+    with closing(Backend.open(tmp_path)) as backend:
+        with BoltReader(export_to_file(backend, tmp_path / "sent", is_native=True)) as sent:
+            assert list(sent.iterate(b"lease")) == [[(b"name", bytes(value_bytes))]]
+        backend.poll(0.0)
+    defragment_store(path, print)
+    with closing(Backend.open(tmp_path)) as backend:
+        assert len(copy_of(backend)) > value_bytes
+
+
+def test_an_unpatched_lmdb_is_not_asked_for_a_copy(tmp_path, monkeypatch):
+    with closing(Backend.open(tmp_path)) as backend:
+        monkeypatch.setattr(lmdb, "version", lambda subpatch: (0, 9, 36, 0))
+        with pytest.raises(CopyUnavailable, match="patches"):
+            copy_of(backend)

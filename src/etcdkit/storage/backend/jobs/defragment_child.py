@@ -14,15 +14,15 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import StorageError
-from etcdkit.storage.backend.compact_copy import verify_copy, write_copy
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.child_process import Parent, run_child
 from etcdkit.storage.backend.jobs.journal import read_journal
 from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.backend.repack import verify_copy, write_copy
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.writer import BackendWriter
+from etcdkit.storage.maintenance_rules import check_copy
 
 # LMDB keeps the changed pages of a transaction in memory, and each change can touch another page. These limits are
 # above those of the member's commits, so that the copy catches up even if syncs take most of the time.
@@ -62,7 +62,7 @@ def _replay_some(copy: StoreVersion, journal: int, start: int, end: int) -> int:
                 break
         writer.finish()
         # Pages can be half empty.
-        check_room(copy.path.parent, 2 * (offset - start), reserve_bytes=reserve_for(copy.file_bytes()))
+        check_copy(copy.path.parent, store_bytes=copy.file_bytes(), missing_bytes=2 * (offset - start))
     return offset
 
 

@@ -1,4 +1,4 @@
-"""Defragmentation while the member serves requests and commits: a compact copy becomes the next store version.
+"""Defragmentation while the member serves requests and commits: a repacked copy becomes the next store version.
 
     copy       a child process copies one commit. Later commits also go to a journal on disk.
     catch up   the child replays the journal into the copy, in rounds, while the backlog shrinks
@@ -17,7 +17,6 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final, Protocol
 
-from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.jobs.child_job import ChildJob, Steps
@@ -40,7 +39,7 @@ class DefragmentHost(Host, Protocol):
     journal: Journal | None  # gets every commit; there is one defragmentation at a time
 
     def size_in_use_bytes(self) -> int:
-        """Return the size of the store without its free pages."""
+        """Return the estimated size of the copy."""
 
     def adopt_version(self, version: StoreVersion) -> None:
         """Switch to another store version with the same content; clean up the current one."""
@@ -74,10 +73,12 @@ class DefragmentJob(ChildJob):
             raise JobError("a snapshot from the leader has replaced the store")
 
     def _run(self) -> Steps:
-        yield from self._wait(lambda: self._host.journal is None)
-        self._host.journal = self._journal = journal = Journal(self._host.version.path.parent)
+        self._check()
+        if self._host.journal is not None:
+            raise JobError("another one is running")
         self._thread = Worker()
         try:
+            self._host.journal = self._journal = journal = Journal(self._host.version.path.parent)
             try:
                 copy = yield from self._build(journal)
             except (JobError, OSError, StorageError) as error:
@@ -97,7 +98,7 @@ class DefragmentJob(ChildJob):
         self._child = child = Child("etcdkit.storage.backend.jobs.defragment_child", journal.descriptor)
         yield from self._open_store(child)
         self._original = original = self._host.version
-        journal.start(reserve_for(self._host.size_in_use_bytes()))
+        journal.start(self._host.size_in_use_bytes())
         self._release_commits()
 
         self._unfinished = path = self._store.begin_version()

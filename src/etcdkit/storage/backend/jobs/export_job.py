@@ -36,7 +36,7 @@ class ExportJob(ChildJob):
         self.stream.setblocking(False)
         self._child_end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, STREAM_BUFFER_BYTES)
         self._on_decided = on_decided
-        self._is_native = is_native
+        self.is_native = is_native  # A wish, until `size` is known.
         self._size: int | None = None
 
     def poll(self) -> bool:
@@ -68,6 +68,6 @@ class ExportJob(ChildJob):
         with closing(child):
             yield from self._open_store(child, self._on_decided)
             self._release_commits()
-            child.send(self._is_native)
-            self._size = yield from self._wait(child.poll)
+            child.send(self.is_native)
+            self._size, self.is_native = yield from self._wait(child.poll)
             yield from self._wait(child.poll)

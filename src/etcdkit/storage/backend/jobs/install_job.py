@@ -134,6 +134,7 @@ class InstallJob:
             version = on_failure.enter_context(closing(StoreVersion(path, map_size=self._map_size)))
             with closing(BackendReader(version)) as reader:
                 content = self._read(reader)
+                version.slack.measure(reader.txn)
             # For the switch: until now the member can wait for room, but from then on it has to exit.
             check_room(self._store.directory, 0, reserve_bytes=RESERVE_BYTES_MIN)
             on_failure.pop_all()

@@ -20,13 +20,11 @@ from typing import Any, Final
 
 import google_crc32c
 
-from etcdkit.base.disk_space import check_room
 from etcdkit.base.invariant import StorageError
+from etcdkit.storage.maintenance_rules import check_journal
 from etcdkit.storage.schema.buckets import Bucket
 
 _HEAD: Final = struct.Struct("<II")
-# A change is written to the store, to the journal and to the copy.
-_WRITES_PER_CHANGE: Final = 3
 
 
 class Journal:
@@ -37,15 +35,15 @@ class Journal:
         self._file = tempfile.TemporaryFile(dir=directory)
         self._lock = threading.Lock()  # `flush` and `close` run on different threads
         self._frames = bytearray()
-        self._reserve_bytes = 0
+        self._store_bytes = 0
         self._is_recording = False
         self.descriptor = self._file.fileno()
         self.size = 0  # Invariant: the end of a commit.
         self.error: OSError | None = None
 
-    def start(self, reserve_bytes: int) -> None:
-        """Record all later commits, while the disk has `reserve_bytes` left. No commit may be in flight."""
-        self._reserve_bytes = reserve_bytes
+    def start(self, store_bytes: int) -> None:
+        """Record all later commits, while the disk has room for them. No commit may be in flight."""
+        self._store_bytes = store_bytes
         self._is_recording = True
 
     def add(self, bucket: Bucket, changes: list[Any]) -> None:
@@ -62,7 +60,7 @@ class Journal:
             if not self._is_recording:
                 return
             try:
-                check_room(self._directory, _WRITES_PER_CHANGE * len(frames), reserve_bytes=self._reserve_bytes)
+                check_journal(self._directory, store_bytes=self._store_bytes, change_bytes=len(frames))
                 self._file.write(frames)
                 self._file.flush()
                 self.size += len(frames)

@@ -34,7 +34,7 @@ LEAF: Final = 0x02
 OVERFLOW: Final = 0x04
 _BIG_DATA: Final = 0x01
 _DATABASE: Final = 0x02
-_NODE_BYTES: Final = 8
+NODE_BYTES: Final = 8
 _META_BYTES: Final = 152
 PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
 _MISSING: Final = b""
@@ -67,7 +67,9 @@ class PageFile:
         self.roots = self._read_metas()
 
     def close(self) -> None:
-        os.close(self._descriptor)
+        if self._descriptor >= 0:
+            os.close(self._descriptor)
+            self._descriptor = -1
 
     def _read_metas(self) -> list[Roots]:
         """Return the readable metas, newest first. In a file without a commit, both are equal."""
@@ -124,7 +126,7 @@ def kind_of(page: bytes) -> int:
     return flags if flags in (BRANCH, LEAF, OVERFLOW) else 0
 
 
-def _node_offsets(page: bytes) -> tuple[int, ...]:
+def node_offsets(page: bytes) -> tuple[int, ...]:
     lower, upper = struct.unpack_from("<HH", page, 12)
     if not HEADER_BYTES <= lower <= upper <= len(page) or lower & 1:
         return ()
@@ -134,11 +136,11 @@ def _node_offsets(page: bytes) -> tuple[int, ...]:
 def children_of(page: bytes, *, is_free_tree: bool = False) -> list[tuple[bytes, int]] | None:
     """Return (first key, page) of each child of a branch page; None if it is damaged."""
     children: list[tuple[bytes, int]] = []
-    for offset in _node_offsets(page):
-        if offset + _NODE_BYTES > len(page):
+    for offset in node_offsets(page):
+        if offset + NODE_BYTES > len(page):
             return None
         low, high, top, key_bytes = struct.unpack_from("<HHHH", page, offset)
-        start = offset + _NODE_BYTES
+        start = offset + NODE_BYTES
         key = page[start : start + key_bytes]
         if len(key) < key_bytes:
             return None
@@ -156,13 +158,13 @@ def children_of(page: bytes, *, is_free_tree: bool = False) -> list[tuple[bytes,
 def nodes_of(file: PageFile, page: bytes, used: set[int]) -> tuple[list[PageNode], int]:
     """Return the items of a leaf page, and how many are damaged. Adds the pages of large values to `used`."""
     nodes: list[PageNode] = []
-    offsets = _node_offsets(page)
+    offsets = node_offsets(page)
     for offset in offsets:
-        if offset + _NODE_BYTES > len(page):
+        if offset + NODE_BYTES > len(page):
             continue
         low, high, flags, key_bytes = struct.unpack_from("<HHHH", page, offset)
-        start, size = offset + _NODE_BYTES + key_bytes, low | high << 16
-        key = page[offset + _NODE_BYTES : start]
+        start, size = offset + NODE_BYTES + key_bytes, low | high << 16
+        key = page[offset + NODE_BYTES : start]
         value: bytes | None = page[start : start + size]
         if flags & _BIG_DATA:
             value = _read_large(file, page[start : start + 8], size, used)

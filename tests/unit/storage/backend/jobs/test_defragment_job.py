@@ -138,9 +138,11 @@ def test_a_snapshot_that_is_installed_meanwhile_wins(backend, tmp_path):
     check_reopened(tmp_path / "member", 2 * KEPT)
 
 
-def test_two_defragmentations_take_turns(backend):
-    jobs = [backend.start_defragment(), backend.start_defragment()]
-    poll_until(backend, lambda: write(backend, 1) or all(job.poll() for job in jobs))
+def test_a_second_defragmentation_fails_alone(backend):
+    first, second = backend.start_defragment(), backend.start_defragment()
+    poll_until(backend, lambda: write(backend, 1) or first.poll())
+    with pytest.raises(JobError, match="another one is running"):
+        second.poll()
     check(backend)
 
 

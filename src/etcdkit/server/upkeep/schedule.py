@@ -1,0 +1,43 @@
+"""Admits a member's maintenance tasks by the rules in storage/maintenance_rules.py.
+
+Tasks that compete are admitted in the order of their arrival, so none can starve another.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, nullcontext
+from typing import Final
+
+from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
+
+MAP_POLL_SECONDS: Final = 0.02
+
+
+class TaskSchedule:
+    """A task runs inside `async with schedule.admit(task)`."""
+
+    def __init__(self, backend: ServerBackend) -> None:
+        self._backend = backend
+        self._slots = {task: asyncio.Semaphore(AT_ONCE_MAX[task]) for task in Task}
+        self._exclusive = asyncio.Lock()
+        self._counts: Counter[Task] = Counter()
+
+    def has(self, task: Task) -> bool:
+        """Return whether such a task runs or waits."""
+        return self._counts[task] > 0
+
+    @asynccontextmanager
+    async def admit(self, task: Task) -> AsyncIterator[None]:
+        """Wait until the task may run."""
+        self._counts[task] += 1
+        try:
+            async with self._slots[task], self._exclusive if task in EXCLUSIVE else nullcontext():
+                while task in MAP_READERS and self._backend.is_map_waiting:
+                    await asyncio.sleep(MAP_POLL_SECONDS)
+                yield
+        finally:
+            self._counts[task] -= 1

@@ -1,0 +1,79 @@
+"""Paces the deletions of a compaction, so that it does not grow the file.
+
+LMDB writes a changed page to a new place, and reuses the old one only when no read transaction can see it. So a
+compaction gets a budget of leaves to change. It gets the next budget when all readers have reached the commit of the
+last one. The budget counts leaves, not records: a hundred deletions may change one leaf, or a hundred.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from contextlib import closing, suppress
+from itertools import islice
+
+from etcdkit.storage.backend.committer import Committer
+from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.backend.layers import Layers
+from etcdkit.storage.backend.pages.tree import Tree
+from etcdkit.storage.backend.reader import BackendReader
+from etcdkit.storage.maintenance_rules import compaction_leaves_max, may_compaction_grow
+from etcdkit.storage.schema import buckets
+
+
+class DeletionBudget:
+    """The methods take the backend's current reader."""
+
+    def __init__(self, layers: Layers, committer: Committer) -> None:
+        self._layers = layers
+        self._committer = committer
+        self._leaves_left = 0
+        self._transaction = 0  # LMDB's number of the commit that has the last admitted deletions
+
+    def admit(self, reader: BackendReader, keys: list[bytes], quota_bytes: int) -> int:
+        """See `Backend.admit_deletions`."""
+        if not self._leaves_left and self._may_renew(reader, quota_bytes):
+            self._renew(reader)
+        tree = Tree(reader.version.pages, reader.txn.get(buckets.NAMES[buckets.KEY], b""))
+        counts = list(islice(tree.split_by_leaf(keys), self._leaves_left))
+        if counts:
+            self._transaction = reader.txn.id() + self._committer.is_committing() + 1
+            self._leaves_left -= len(counts)
+            if not self._leaves_left:
+                self._committer.is_commit_asked = True
+        return sum(counts)
+
+    def is_committed(self, reader: BackendReader) -> bool:
+        """Return whether all admitted deletions are in the file."""
+        current: int = reader.txn.id()
+        # The expected number may never come: a new store version has its own, and an empty commit takes none.
+        self._transaction = min(self._transaction, current + self._committer.is_committing() + self._layers.is_dirty)
+        return current >= self._transaction
+
+    def end_steps(self) -> Generator[None, None, None]:
+        """Estimate the slack that the deletions have left. The next compaction begins with a new budget."""
+        self._leaves_left = self._transaction = 0
+        # If no read transaction is free, the old estimate stays.
+        with suppress(JobError), closing(self._layers.open_view()) as view:
+            yield from view.measure_slack()
+        self._layers.renew_size_in_use()
+
+    def _may_renew(self, reader: BackendReader, quota_bytes: int) -> bool:
+        if not self.is_committed(reader):
+            return False
+        if reader.version.oldest_reader() >= self._transaction:
+            return True
+        folder = reader.version.path.parent
+        return may_compaction_grow(folder, size_bytes=self._layers.size_bytes(), quota_bytes=quota_bytes)
+
+    def _renew(self, reader: BackendReader) -> None:
+        version = reader.version
+        page_bytes, file_bytes = version.pages.page_bytes, version.file_bytes()
+        # An older reader may keep all free pages from being reused.
+        is_pinned = version.oldest_reader() < reader.txn.id()
+        self._leaves_left = compaction_leaves_max(
+            version.path.parent,
+            page_bytes=page_bytes,
+            file_pages=file_bytes // page_bytes,
+            free_pages=0 if is_pinned else max(0, file_bytes - version.used_bytes(reader.txn)) // page_bytes,
+            new_pages=(self._layers.size_bytes() - file_bytes) // page_bytes,
+        )

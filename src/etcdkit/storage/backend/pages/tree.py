@@ -1,0 +1,116 @@
+"""The leaves of one LMDB database: which keys share a leaf, and how full the leaves are. LMDB's API tells neither.
+
+The answers only pace a compaction and estimate a size. So a corrupt page makes them inexact, but raises no error.
+"""
+
+from __future__ import annotations
+
+import random
+from bisect import bisect_left, bisect_right
+from collections.abc import Generator, Iterator
+from functools import partial
+from itertools import pairwise
+from typing import Final
+
+from etcdkit.storage.backend.pages.page_file import (
+    BRANCH,
+    HEADER_BYTES,
+    NODE_BYTES,
+    PageFile,
+    kind_of,
+    node_offsets,
+)
+
+# If a tenth of the records were deleted at random, such a sample finds the freed space within about 3 %.
+SAMPLE_RECORDS: Final = 16_000
+# Leaves are sampled in runs, because a record can move only to the leaf before its own.
+RUN_LEAVES: Final = 8
+_OFFSET_BYTES: Final = 2  # of each node, in the head of its page
+
+
+class Tree:
+    """`record` is the database's entry in the main database (MDB_db). Its transaction must stay open."""
+
+    def __init__(self, file: PageFile, record: bytes) -> None:
+        self._file = file
+        self._depth = _number(record[6:8])
+        self.leaves = _number(record[16:24])
+        self._records = _number(record[32:40])
+        self._root = _number(record[40:48])
+
+    def split_by_leaf(self, keys: list[bytes]) -> Iterator[int]:
+        """Yield for each leaf in turn how many of the sorted `keys` belong to it, if any do."""
+        return self._split(self._root, self._depth, keys)
+
+    def _split(self, number: int, depth: int, keys: list[bytes]) -> Iterator[int]:
+        page, offsets = self._read_branch(number) if depth > 1 else (b"", ())
+        if not offsets:
+            yield len(keys)
+            return
+        start = 0
+        while start < len(keys):
+            following = bisect_right(offsets, keys[start], 1, key=partial(_key_at, page))
+            end = bisect_left(keys, _key_at(page, offsets[following])) if following < len(offsets) else len(keys)
+            yield from self._split(_child_at(page, offsets[following - 1]), depth - 1, keys[start:end])
+            start = end
+
+    def estimate_slack(self) -> Generator[None, None, float]:
+        """Return the share of the leaves that repacking would save. Yield after each leaf that is read."""
+        sampled = packed = room = 0
+        for number in self._sample_leaves():
+            page = self._file.read_page(number)
+            offsets = sorted(node_offsets(page)) if page else []
+            # Nodes are added from the end of a page, and have no gaps between them.
+            for end, start in pairwise([len(page), *reversed(offsets)]):
+                size = end - start + _OFFSET_BYTES
+                if size > room:
+                    packed += 1
+                    room = len(page) - HEADER_BYTES
+                room -= size
+            sampled += 1
+            yield
+        return max(0.0, 1 - packed / sampled) if sampled else 0.0
+
+    def _sample_leaves(self) -> Iterator[int]:
+        """Yield one run from each stretch of leaves. Its place is random, because writes may have a period."""
+        stretch = max(RUN_LEAVES, RUN_LEAVES * self._records // SAMPLE_RECORDS)
+        places = _choose_places(stretch)
+        place, passed = next(places), 0
+        for page, offsets in self._lowest_branches(self._root, self._depth):
+            while place < passed + len(offsets):
+                yield _child_at(page, offsets[place - passed])
+                place = next(places)
+            passed += len(offsets)
+
+    def _lowest_branches(self, number: int, depth: int) -> Iterator[tuple[bytes, tuple[int, ...]]]:
+        page, offsets = self._read_branch(number)
+        if depth <= 2:
+            yield page, offsets
+            return
+        for offset in offsets:
+            yield from self._lowest_branches(_child_at(page, offset), depth - 1)
+
+    def _read_branch(self, number: int) -> tuple[bytes, tuple[int, ...]]:
+        page = self._file.read_page(number)
+        return page, node_offsets(page) if kind_of(page) == BRANCH else ()
+
+
+def _choose_places(stretch: int) -> Iterator[int]:
+    rng, start = random.Random(0), 0
+    while True:
+        first = start + rng.randint(0, stretch - RUN_LEAVES)
+        yield from range(first, first + RUN_LEAVES)
+        start += stretch
+
+
+def _key_at(page: bytes, offset: int) -> bytes:
+    start = offset + NODE_BYTES
+    return page[start : start + _number(page[start - 2 : start])]
+
+
+def _child_at(page: bytes, offset: int) -> int:
+    return _number(page[offset : offset + 6])
+
+
+def _number(field: bytes) -> int:
+    return int.from_bytes(field, "little")

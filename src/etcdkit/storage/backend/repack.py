@@ -1,0 +1,115 @@
+"""Repacks a store: appends its records to a new file, which fills every page. This is the copy of a defragmentation.
+
+Records are verified as they are read, and their checksums are copied, not computed again. So the copy has the totals
+of the store, and cannot make corruption look valid.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any, Final
+
+import lmdb
+
+from etcdkit.base.invariant import StorageError
+from etcdkit.storage.backend.checksums.blocks import DATABASE
+from etcdkit.storage.backend.chunks import take_chunk
+from etcdkit.storage.backend.compact_copy import verify_store
+from etcdkit.storage.backend.damage import LMDB_DAMAGE, StoreDamaged
+from etcdkit.storage.backend.map_size import choose_map_bytes
+from etcdkit.storage.backend.pages.file_format import ENGINES, OWN_FORMAT
+from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item
+from etcdkit.storage.backend.store_version import StoreVersion, database_bytes
+from etcdkit.storage.maintenance_rules import check_copy
+from etcdkit.storage.schema import buckets
+
+# LMDB keeps a transaction's pages in memory, and a sync of the WAL may have to wait for all that the copy syncs.
+COMMIT_BYTES: Final = 16 * 1024 * 1024
+
+
+def write_copy(reader: BackendReader, version_path: Path) -> None:
+    """Write the file of a new store version. Raise StoreDamaged, lmdb.Error or OSError."""
+    version = reader.version
+    version.slack.measure(reader.txn)
+    sources = [
+        (buckets.NAMES[bucket], version.dbs[bucket], reader.iterate_stored(bucket, b"", None, CHUNK_ITEMS))
+        for bucket in buckets.ALL
+    ]
+    if version.has_checksums:
+        sources.append((DATABASE, version.checksums_db, _iterate_checksums(reader)))
+    with closing(_NewFile(version_path, version.packed_bytes(reader.txn))) as file:
+        for name, db, chunks in sources:
+            added, expected = file.add_database(name, chunks), reader.txn.stat(db)["entries"]
+            if added != expected:
+                raise version.damaged(f"{added} of {expected} records of {name.decode()} can be read in order")
+        file.commit()
+
+
+def verify_copy(original: StoreVersion, version_path: Path) -> None:
+    """Raise StorageError unless the copy has the records of `original`. That is never StoreDamaged."""
+    try:
+        copy = StoreVersion(version_path, readonly=True, is_shared=False, has_checksums=original.has_checksums)
+        copy.expected_totals = original.expected_totals[:]
+        with closing(copy), closing(BackendReader(copy)) as reader:
+            verify_store(reader)
+    except StoreDamaged as error:
+        raise StorageError(f"the records of {original.path} are intact, but their copy is not: {error.what}") from error
+
+
+def _iterate_checksums(reader: BackendReader) -> Iterator[list[Item]]:
+    try:
+        with reader.txn.cursor(reader.version.checksums_db) as cursor:
+            items = cursor.iternext()
+            while chunk := take_chunk(items, CHUNK_ITEMS):
+                yield chunk
+    except LMDB_DAMAGE as error:
+        raise reader.version.damaged(str(error)) from error
+
+
+class _NewFile:
+    """A database is created only when its turn comes, so no commit before the last can pass for a whole store."""
+
+    def __init__(self, path: Path, expected_bytes: int) -> None:
+        self._path = path
+        self._expected_bytes = expected_bytes
+        self._added_bytes = self._written_bytes = 0
+        self._check_room()
+        self._env = lmdb.open(
+            os.fspath(path),
+            subdir=False,
+            lib_version=ENGINES[OWN_FORMAT],
+            map_size=choose_map_bytes(expected_bytes, 0),
+            max_dbs=buckets.COUNT + 1,
+            mode=0o600,
+            lock=False,
+            metasync=False,  # `StoreFolder.finish_version` syncs the file
+        )
+        self._txn: Any = self._env.begin(write=True)
+
+    def add_database(self, name: bytes, chunks: Iterator[list[Item]]) -> int:
+        """Return the number of records that were added. LMDB skips those that are out of order."""
+        db = self._env.open_db(name, txn=self._txn)
+        start = last_commit = self._added_bytes
+        for chunk in chunks:
+            if self._added_bytes - last_commit >= COMMIT_BYTES:
+                self.commit()
+                self._txn, last_commit = self._env.begin(write=True), self._added_bytes
+            with self._txn.cursor(db) as cursor:
+                cursor.putmulti(chunk, append=True)
+            self._added_bytes = start + database_bytes(self._txn.stat(db))
+        return int(self._txn.stat(db)["entries"])
+
+    def commit(self) -> None:
+        self._check_room()  # the member goes on writing to the same disk
+        self._txn.commit()
+        self._written_bytes = self._added_bytes
+
+    def close(self) -> None:
+        self._env.close()
+
+    def _check_room(self) -> None:
+        size = max(self._expected_bytes, self._added_bytes)
+        check_copy(self._path.parent, store_bytes=size, missing_bytes=size - self._written_bytes)

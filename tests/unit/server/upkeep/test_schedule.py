@@ -1,0 +1,90 @@
+"""Which maintenance tasks run together, and in which order the others follow."""
+
+import asyncio
+import signal
+from contextlib import closing
+from itertools import product
+from types import SimpleNamespace
+
+import pytest
+
+from etcdkit.server.upkeep import compaction_runner
+from etcdkit.server.upkeep.schedule import TaskSchedule
+from etcdkit.storage.maintenance_rules import Task
+from tests.unit.event_loop import run, until
+from tests.unit.server.upkeep.aged_member import aged_member, compact, request_compaction
+
+
+def test_only_these_pairs_wait_for_each_other():
+    schedule, waited = TaskSchedule(SimpleNamespace(is_map_waiting=False)), set()
+
+    async def enter(task):
+        async with schedule.admit(task):
+            pass
+
+    async def scenario():
+        for first, second in product(Task, Task):
+            async with schedule.admit(first):
+                entered = asyncio.ensure_future(enter(second))
+                await asyncio.sleep(0)
+                if not entered.done():
+                    waited.add((first, second))
+            await entered
+
+    run(scenario())
+    exclusive = product([Task.COMPACTION, Task.DEFRAGMENTATION], repeat=2)
+    assert waited == {*exclusive, (Task.SCRUB, Task.SCRUB), (Task.REPAIR_SNAPSHOT, Task.REPAIR_SNAPSHOT)}
+    assert not any(map(schedule.has, Task))
+
+
+@pytest.mark.parametrize("last_signal", [signal.SIGCONT, signal.SIGKILL])
+def test_a_compaction_deletes_nothing_until_a_defragmentation_has_ended(tmp_path, last_signal):
+    async def scenario():
+        async with aged_member(tmp_path) as member:
+            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+            await until(member.backend.is_disk_busy)
+            [job] = member.backend._jobs._jobs
+            await until(lambda: job._original is not None)
+            job._child.process.send_signal(signal.SIGSTOP)
+
+            await request_compaction(member)
+            await asyncio.sleep(0.3)
+            assert member.store.compaction.is_walking and not member.store.counters.compacted_keys
+
+            job._child.process.send_signal(last_signal)
+            await member.upkeep.compactions.wait_finished()
+            assert (defragmentation.exception() is None) == (last_signal == signal.SIGCONT)
+            assert member.store.counters.compacted_keys > 3000
+
+    run(scenario())
+
+
+def test_a_defragmentation_follows_earlier_compactions_although_more_keep_coming(tmp_path):
+    async def scenario():
+        async with aged_member(tmp_path, compaction_sleep_interval_seconds=3600.0) as member:
+            filled = member.backend.size_bytes()
+            member.store.compact(member.store.current_revision // 10)
+            await request_compaction(member)
+            defragmentation = asyncio.ensure_future(member.upkeep.maintenance.defragment())
+            while not defragmentation.done():
+                await member.put(1)
+                await request_compaction(member)
+            await defragmentation
+            assert member.backend.size_bytes() < 0.6 * filled
+
+    run(scenario())
+
+
+def test_a_compaction_that_waits_for_a_reader_lets_a_defragmentation_pass(tmp_path, monkeypatch):
+    monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
+
+    async def scenario():
+        async with aged_member(tmp_path) as member:
+            with closing(member.backend.start_hash()):
+                compaction = asyncio.ensure_future(compact(member))
+                await until(lambda: member.store.counters.compacted_keys)
+                await member.upkeep.maintenance.defragment()
+                assert not compaction.done()
+                await compaction  # the reader pins only the replaced file
+
+    run(scenario())
