@@ -15,7 +15,7 @@ from typing import Final
 from benchmarks.clients.protocol import PodJob, ready_client
 from benchmarks.full_size.deployment import Deployment
 from benchmarks.full_size.objects import FULL, Scale, load
-from benchmarks.full_size.steps import JOIN, REPAIR, STEPS, UNPAGED, Step, restart
+from benchmarks.full_size.steps import JOIN, PACKED, PROCEDURE, REPAIR, STEPS, UNPAGED, Step, restart
 from benchmarks.full_size.usage import Usage
 from benchmarks.member import Contender
 from benchmarks.process import BenchError
@@ -70,6 +70,8 @@ class KubernetesStore:
         needed = [step for step in STEPS if is_wanted(self.row_of(step))]
         if is_wanted(self._repair_ratio):
             needed += [JOIN, REPAIR]
+        if PACKED in needed:
+            needed += PROCEDURE
         return dataclasses.replace(self, steps=tuple(step for step in STEPS if step in needed))
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:

@@ -163,6 +163,11 @@ def _check_size(what: str, size: int, pods: int) -> None:
 
 
 REST: Final = Step("rest", "updates only: size of the database", rest, None, unit="MiB")
+PROCEDURE: Final = (
+    Step("compact", "compaction", compact, 0.8),
+    Step("defrag", "defragmentation", partial(time_call, path=b"/etcdserverpb.Maintenance/Defragment"), 1.3),
+)
+PACKED: Final = Step("packed", "size after the procedure", rest, None, unit="MiB")
 JOIN: Final = Step("join", "a new member catches up", join, 1.0)
 REPAIR: Final = Step("repair", "a member repairs its corrupt store", repair, None)
 UNPAGED: Final = (
@@ -180,8 +185,8 @@ STEPS: Final = (
     Step("watch", "watch from the past", watch_past, 1.0),
     Step("hash", "hash", partial(time_call, path=messages.HASH_KV_PATH), 1.0),
     Step("snapshot", "snapshot", read_snapshot, 1.0),
-    Step("compact", "compaction", compact, 1.0),
-    Step("defrag", "defragmentation", partial(time_call, path=b"/etcdserverpb.Maintenance/Defragment"), 1.5),
+    *PROCEDURE,
+    PACKED,
     JOIN,
     REPAIR,
     *UNPAGED,

@@ -33,6 +33,7 @@ def test_rows_of_one_scenario_come_together() -> None:
 
 def test_a_store_runs_only_the_steps_that_are_needed() -> None:
     assert names("8gb-keys", "8gb-restart") == ["8gb-restart-warm", "8gb-restart-cold", "8gb-keys", "8gb-longest"]
+    assert names("full-packed") == ["full-compact", "full-defrag", "full-packed", "full-longest"]
     assert names("full-repair") == ["full-join", "full-repair", "full-repair-ratio", "full-longest"]
 
 
