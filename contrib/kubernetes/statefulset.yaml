@@ -44,7 +44,7 @@ spec:
             - --listen-client-urls=http://0.0.0.0:2379
             - --advertise-client-urls=http://$(POD).etcd.$(NAMESPACE).svc:2379
           resources:
-            requests: {cpu: 100m, memory: 1Gi}
+            requests: {cpu: 250m, memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false

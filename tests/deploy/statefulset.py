@@ -87,6 +87,9 @@ class StatefulSet:
         self.endpoint = f"{service}.{self.namespace}.svc:2379"
         program = Path(__file__).with_name("writer.py").read_text()
         options = (f"--image={IMAGE}", "--image-pull-policy=Never", "--restart=Never")
+        # Without a request, its own wait for a core would count as a stop of writes.
+        cpu = {"op": "add", "path": "/spec/containers/0/resources", "value": {"requests": {"cpu": "500m"}}}
+        options += ("--override-type=json", f"--overrides={json.dumps([cpu])}")
         self._on_writer("run", *options, "--", "python", "-c", program, self.endpoint)
         wait_until(self.read_acknowledged, ignoring=AssertionError, pause_seconds=3)
 

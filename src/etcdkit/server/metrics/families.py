@@ -56,6 +56,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_client_requests_limited_total", "counter", "Requests rejected by the rate limit on `requests` or `bytes`; with `--client-limit-*`.", lambda s: s.metrics.client_requests_limited_total, ("limit",)),
     Family("etcdkit_pause_duration_seconds", "histogram", "Event loop pauses of 20 ms or more.", lambda s: s.metrics.pause_duration_seconds, ("work",)),
     Family("etcdkit_certificate_expiry_timestamp_seconds", "gauge", "Earliest certificate expiry in each file in use, in Unix seconds.", lambda s: readers.not_zero(s.metrics.find_certificate_expiries()), ("path",)),
+    Family("etcdkit_installation_replaced", "gauge", "1 if the member needs a restart because its program files were replaced, else 0.", lambda s: int(s.metrics.is_installation_replaced)),
     Family("etcdkit_auto_compaction_enabled", "gauge", "1 if automatic compaction is enabled on this member, else 0.", lambda s: int(s.upkeep.compacts_by_itself)),
     Family("etcdkit_leader_changes_last_hour", "gauge", "Changes of leader that this member saw in the last hour; at most 100.", readers.leader_changes_last_hour),
     Family("etcdkit_proposals_retried_total", "counter", "Proposals that were lost, for example in a leader change, and were retried.", lambda s: s.raft_loop.proposals_retried),
