@@ -29,6 +29,7 @@ from typing import Any, Final
 
 import lmdb
 
+from etcdkit.base.installation import check_not_replaced
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.damage import CRASH_SIGNALS, StoreDamaged
 from etcdkit.storage.backend.jobs.runner import JobError
@@ -58,12 +59,20 @@ def find_damage(status: int, last_line: str) -> str | None:
     return None
 
 
+def _check_same_code() -> None:
+    try:
+        check_not_replaced()
+    except OSError as error:
+        raise JobError(str(error)) from error
+
+
 class Child:
     """The parent's end."""
 
     def __init__(self, module: str, descriptor: int) -> None:
         """Run `module`, with `descriptor` as its argument. Raise OSError."""
         try:
+            check_not_replaced()
             self.process = subprocess.Popen(
                 # -P: no module of the working directory may replace one of ours, or of Python's.
                 [sys.executable, "-P", "-m", module, str(descriptor)],
@@ -97,13 +106,17 @@ class Child:
             if newline:
                 self._output = rest
                 if line.startswith(_ANSWER_PREFIX):
-                    return json.loads(line.removeprefix(_ANSWER_PREFIX))
+                    answer = json.loads(line.removeprefix(_ANSWER_PREFIX))
+                    if answer == "ready":  # it has imported its code, and has not seen the store yet
+                        _check_same_code()
+                    return answer
                 continue
             try:
                 news = os.read(self._answers.fileno(), 4096)
             except BlockingIOError:
                 return None
             if not news:
+                _check_same_code()  # a crash in replaced code says nothing about the store
                 raise JobError(self._explain_exit())
             self._output += news
 
