@@ -92,6 +92,9 @@ class Dns:
         except (dns.exception.DNSException, OSError) as error:
             raise LookupFailed(f"lookup {name}: {str(error) or type(error).__name__}") from None
         records = sorted(answer, key=lambda record: (record.priority, -record.weight, str(record.target), record.port))
+        records = [record for record in records if str(record.target) != "."]  # RFC 2782
+        if not records:
+            raise LookupFailed(f'lookup {name}: the service is not available (the target is ".")')
         return [
             SrvTarget(str(record.target).rstrip("."), record.port, record.priority, record.weight) for record in records
         ]

@@ -78,6 +78,14 @@ def test_a_password_with_tls_settings_needs_consent_for_plain_records(records, l
     assert caught[0].filename == __file__
 
 
+def test_a_dot_as_target_means_no_service(records):
+    records["_etcd-client._tcp.x.test SRV"] = ["0 0 1 ."]
+    with pytest.raises(NotSent, match="the service is not available"):
+        discover()
+    records["_etcd-client-ssl._tcp.x.test SRV"] = ["0 0 1 .", "0 0 2 a.x.test."]
+    assert discover().options.endpoints == ("https://a.x.test:2",)
+
+
 def test_secure_discovery_needs_a_certificate_for_the_domain(records):
     """The member's certificate is valid for 127.0.0.1 and localhost."""
 
