@@ -213,7 +213,7 @@ def test_a_thread_of_a_pool_waits_for_the_block_that_it_entered_for_another_requ
     first, second = in_block(lock), in_block(lock)
     contextvars.Context().run(next, first)
     revision, take = lock.revision, lock._turns.take
-    monkeypatch.setattr(lock._turns, "take", lambda seconds: first.close() or take(seconds))
+    monkeypatch.setattr(lock._turns, "take", lambda *turn: first.close() or take(*turn))
     assert contextvars.Context().run(next, second).revision > revision
     second.close()
 
@@ -767,7 +767,7 @@ def test_no_reader_sees_a_mirror_in_the_middle_of_a_transaction(other, monkeypat
     with other.mirror("c/") as mirror:
         apply, could_read = mirror._apply, []
         monkeypatch.setattr(
-            mirror, "_apply", lambda event: (could_read.append(not mirror._guard.locked()), apply(event))[1]
+            mirror, "_apply", lambda event: (could_read.append(not mirror._guard._is_owned()), apply(event))[1]
         )
         revision = other.txn().then(put("c/a", "1"), put("c/b", "1")).commit().revision
         mirror.wait(revision, PATIENCE_SECONDS)

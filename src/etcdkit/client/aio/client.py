@@ -22,6 +22,7 @@ from etcdkit.client.aio.auth import AsyncAuth
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.jobs import LED_QUEUES_MAX, AsyncJobQueue
 from etcdkit.client.aio.lease import AsyncLease
+from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.aio.lock import AsyncElection, AsyncLock
 from etcdkit.client.aio.login import AsyncSharedLogin
 from etcdkit.client.aio.maintenance import AsyncMaintenance
@@ -29,6 +30,7 @@ from etcdkit.client.aio.mirror import AsyncMirror
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.aio.registration import AsyncRegistration
 from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.semaphore import AsyncSemaphore
 from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
 from etcdkit.client.aio.txn import AsyncTxn
@@ -105,7 +107,7 @@ class AsyncClient:
         self._connections = AsyncConnections(options)
         self._login = self._connections.login = AsyncSharedLogin(self._connections, timeout)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
-        self._closings = 0  # by this a wait notices `close` between two requests
+        self._lifecycle = AsyncLifecycle()
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
@@ -117,7 +119,7 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """End all watches, mirrors and waits, and close the connections. A later request opens them again.
+        """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.
 
         Leases, locks and registrations go on until their own blocks end.
 
@@ -125,7 +127,16 @@ class AsyncClient:
         await client.close()
         ```
         """
-        self._closings += 1
+        unsettled = self._lifecycle.close()
+        await self._disconnect()
+        if unsettled:
+            try:
+                await self._lifecycle.wait_settled(unsettled)
+            finally:
+                self._lifecycle.close()
+                await self._disconnect()
+
+    async def _disconnect(self) -> None:
         await self._connections.close()
         await self._login.close()
 
@@ -197,7 +208,7 @@ class AsyncClient:
         changes = client.watch(prefix="config/", since=revision + 1)
         ```
         """
-        return await read_prefix(self, prefix, timeout=timeout)
+        return await read_prefix(AsyncScope(self), prefix, timeout=timeout)
 
     async def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
@@ -275,7 +286,7 @@ class AsyncClient:
         With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
         condition that does not hold raises Conflict.
         """
-        return await update_key(self, key, change, when, timeout)
+        return await update_key(AsyncScope(self), key, change, when, timeout)
 
     # async only
     @overload
@@ -312,7 +323,7 @@ class AsyncClient:
         raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
         `when` is as in `update`.
         """
-        return await run_transaction(self, work, when, timeout)
+        return await run_transaction(AsyncScope(self), work, when, timeout)
 
     async def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.

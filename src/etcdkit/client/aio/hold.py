@@ -5,6 +5,9 @@
 
 A hold is used once. `lost` is that of its lease, and is also set when the key is deleted. After each
 lost stream the key is read again: a restore may have brought back an earlier holder, or an earlier value.
+
+A signal handler may raise in any call. So callers keep `_begin` and their own bookkeeping in one `try`, and repeat an
+`_end` that was interrupted.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
-from etcdkit.client.errors import LeaseLost
+from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.log import logger
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
@@ -85,22 +88,39 @@ class AsyncHold(ABC):
     async def _take(self, wait: AsyncWait) -> tuple[bytes, int]:
         """Write a key with the lease, and wait until it counts; return the key and the revision of that write."""
 
-    async def _begin(self, timeout: float | None) -> None:
-        """Raise TimeoutError if the key does not count after so many seconds."""
-        wait = AsyncWait(self._client, timeout, self._lease)
+    async def _begin(self, timeout: float | None, scope: AsyncStore | None = None) -> None:
+        """Raise TimeoutError if the key does not count after so many seconds. `scope`: of an earlier wait."""
+        wait = AsyncWait(scope or self._client, timeout, self._lease)
         self._lease._grant_timeout = wait.request_seconds()
-        await self._lease.__aenter__()
         try:
+            self._client._lifecycle.note_unsettled(wait)
+            if wait.scope.is_closed:
+                raise Closed
+            await self._lease.__aenter__()
             with closing(wait):
                 key, revision = await self._take(wait)
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
             self._guarding = AsyncBackground(self._guard, f"hold {key!r}")
-        except BaseException:
-            self._lease._end_seconds = GIVE_UP_SECONDS
-            await self._lease.__aexit__()
+            self._guarding.start()
+        # async only
+        except EtcdError:
+            await self._give_up()
+            if wait.scope.is_closed:  # as during the wait, whichever request was running
+                raise Closed from None
             raise
+        # end
+        except BaseException:
+            await self._give_up()
+            raise
+        finally:
+            self._client._lifecycle.unsettled.pop(wait, None)
+
+    async def _give_up(self) -> None:
+        """End it because its caller will not get it. Idempotent."""
+        self._lease._end_seconds = GIVE_UP_SECONDS
+        await self._end()
 
     async def _end(self) -> None:
         """Idempotent. A forked process leaves the hold to its parent."""
@@ -136,6 +156,8 @@ class AsyncHold(ABC):
         self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
         self._watcher.supervise()
         try:
+            if stopping.is_set():  # `_end` may have missed this watch
+                return False
             # The read follows the start of the stream. Before it, a restore could come between the two.
             await self._watcher.start(attempt_seconds(self._lease.ttl))
             if not (stopping.is_set() or await self._check_key()):

@@ -28,6 +28,8 @@ from typing import Final
 from etcdkit.base.errors import TooManyOps
 from etcdkit.client.aio.hold import AsyncHold
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages
+from etcdkit.client.aio.runtime import INTERRUPTS
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.waiting import AsyncWait
@@ -105,12 +107,14 @@ class AsyncJob(AsyncHold):
             with closing(wait):
                 await self._wait_free(wait)
             try:
-                await self._begin(seconds_until(deadline))
-            except LeaseLost:
-                self._id = b""
-            else:
+                await self._begin(seconds_until(deadline), wait.scope)
                 self._note_lead()
                 return self
+            except LeaseLost:
+                self._id = b""
+            except INTERRUPTS:
+                await self._give_up()
+                raise
 
     async def __aexit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         # After a failed `finish` the job must not leave the queue without the writes that belong to it.
@@ -118,8 +122,10 @@ class AsyncJob(AsyncHold):
         try:
             if kind is None and not is_settled and self._pid == os.getpid():
                 await self._remove()
-        finally:
             await self._end()
+        except BaseException:
+            await self._end()
+            raise
 
     async def give_back(self) -> None:
         """Make the job the first of the queue again, now. The end of the block then does nothing.
@@ -269,7 +275,7 @@ class AsyncJob(AsyncHold):
         has_none = compare("lease", claims.key, "!=", self._lease.id)
         has_none.range_end = claims.range_end
         request = txn_request([has_none], [*chain, claims], [claims])
-        answer = await self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+        answer = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
         return answer.responses[-1].response_range
 
 
@@ -288,11 +294,11 @@ class AsyncJobQueue:
         await client.queue("jobs").put("resize cat.png")
         ```
         """
-        value = to_bytes(value)
+        value, scope = to_bytes(value), AsyncScope(self._client)
         request = range_request(self._client.space.key(self._prefix + JOBS), count_only=True)
-        revision = (await self._client.call(method.KV_RANGE, request, timeout=timeout)).header.revision
+        revision = (await scope.call(method.KV_RANGE, request, timeout=timeout)).header.revision
         job = b"%019d-%s" % (revision, os.urandom(12).hex().encode())
-        await self._client.put(self._prefix + JOBS + job, value, timeout=timeout)
+        await scope.put(self._prefix + JOBS + job, value, timeout=timeout)
 
     def take(self, *, timeout: float | None = None) -> AsyncJob:
         """Return the next job. Its block begins when there is one; after `timeout` seconds TimeoutError is raised.
@@ -314,6 +320,6 @@ class AsyncJobQueue:
         first, end = self._client.space.prefix(self._prefix + JOBS)
         request = range_request(first, range_end=end, keys_only=True)
         count = 0
-        async for page in read_pages(self._client, request, page=10 * PAGE_KEYS, timeout=timeout):
+        async for page in read_pages(AsyncScope(self._client), request, page=10 * PAGE_KEYS, timeout=timeout):
             count += sum(JOB_ID.fullmatch(kv.key, len(first)) is not None for kv in page.kvs)
         return count

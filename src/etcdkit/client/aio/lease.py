@@ -8,10 +8,11 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, detach, shielded, sleep
+from etcdkit.client.aio.lifecycle import END_SECONDS, AsyncLifecycle
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, detach, shielded, sleep
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
-from etcdkit.client.core.failure import is_transient
+from etcdkit.client.core.failure import CLOSED_REASON, is_transient
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.aio import AsyncRpcClient
@@ -22,8 +23,6 @@ from etcdkit.pb import rpc_pb2 as rpc
 
 # The pause after a failed attempt.
 RETRY_SECONDS: Final = 0.5
-# The end of a block waits so long for the revocation, enough to ask three members; the background does the rest.
-END_SECONDS: Final = 5.0
 # A renewal that is under way changes nothing, so its end is hardly waited for.
 STOP_SECONDS: Final = 0.1
 
@@ -45,6 +44,7 @@ class AsyncLease:
 
     def __init__(self, client: AsyncStore | AsyncRpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
+        self._lifecycle: AsyncLifecycle = getattr(client, "_lifecycle", None) or AsyncLifecycle()
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
@@ -69,8 +69,12 @@ class AsyncLease:
             # Counted from before the request: the cluster must not end it earlier than we think.
             self.lost.expires_at = began_at + granted.TTL
             self._renewing = AsyncBackground(self._renew, f"lease {self.id:x}")
+            self._renewing.start()
         except BaseException:
-            self._in_block.release()
+            if self._renewing is None:
+                self._in_block.release()
+            else:
+                await self.__aexit__()
             raise
         return self
 
@@ -81,28 +85,39 @@ class AsyncLease:
         try:
             if not renewing.home.is_forked:  # a forked process leaves the lease to its parent
                 await shielded(partial(self._end, renewing, self.id, self.lost))
+        except INTERRUPTS:
+            if not renewing.home.is_forked:
+                detach(partial(self._end, renewing, self.id, self.lost))
+            raise
         finally:
             self._in_block.release()
 
     async def _end(self, renewing: AsyncBackground, number: int, lost: AsyncFlag) -> None:
-        await renewing.stop(lost.set if self._is_revoked else None, STOP_SECONDS)
         if not self._is_revoked:
+            await renewing.stop(None, STOP_SECONDS)
             return
-        lost.set()
-        if not await self._revoke(number, min(lost.expires_at - monotonic(), self._end_seconds)):
-            detach(partial(self._revoke_later, number, lost.expires_at))
+        try:
+            self._lifecycle.note_unsettled(renewing)
+            await renewing.stop(lost.set, STOP_SECONDS)
+            lost.set()
+            if not await self._revoke(number, min(lost.expires_at, monotonic() + self._end_seconds)):
+                detach(partial(self._revoke_later, number, lost.expires_at, self._lifecycle.closings))
+        finally:
+            self._lifecycle.unsettled.pop(renewing, None)
 
-    async def _revoke(self, number: int, seconds: float) -> bool:
+    async def _revoke(self, number: int, deadline: float, *, outlasts_close: bool = True) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
         try:
-            if seconds > 0:
+            if (seconds := deadline - monotonic()) > 0:
                 await self._client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), seconds)
         except EtcdError as error:
+            if outlasts_close and error.reason == CLOSED_REASON:  # `close` waits for this attempt
+                return await self._revoke(number, deadline, outlasts_close=False)
             return not is_transient(error)
         return True
 
-    async def _revoke_later(self, number: int, expires_at: float) -> None:
-        while not await self._revoke(number, expires_at - monotonic()):
+    async def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
+        while closings == self._lifecycle.closings and not await self._revoke(number, expires_at, outlasts_close=False):
             await sleep(RETRY_SECONDS)
 
     async def _renew(self, stopping: AsyncFlag) -> None:

@@ -11,7 +11,8 @@ from contextlib import aclosing
 from typing import Self
 
 from etcdkit.client.aio.places import AsyncPlace, follow_first, read_places
-from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.turns import AsyncTurns
 from etcdkit.client.aio.waiting import HELD_TEXT, AsyncWait
@@ -50,6 +51,7 @@ class AsyncLock:
         self._is_fresh = True  # `_hold` has not begun; its `lost` may have been handed out already
         self._pid = os.getpid()
         self._turns = AsyncTurns()  # taken from before `_hold` begins until after its end
+        self._ticket: object = None  # of that turn
         self._is_locked = False
         self._block_caller: object = None  # the thread or task that is in the block
         self._is_inherited = False  # the parent of this process held it at the fork
@@ -70,8 +72,9 @@ class AsyncLock:
         return self._hold.is_held
 
     async def __aenter__(self) -> Self:
+        caller = current_caller()
         await self._acquire(self._timeout)
-        self._block_caller = current_caller()
+        self._block_caller = caller
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
@@ -117,26 +120,35 @@ class AsyncLock:
             self._is_inherited = False  # a forked process leaves the lock to its parent
             return
         self._block_caller = None
+        hold, ticket = self._hold, self._ticket
         try:
-            await self._hold._end()
-        finally:
-            self._turns.give()
+            try:
+                await hold._end()
+            finally:
+                self._turns.leave(ticket)
+        except INTERRUPTS:
+            self._turns.leave(ticket)
+            await hold._end()
+            raise
 
     async def _acquire(self, seconds: float | None) -> None:
         self._notice_fork()
         if seconds is None and self._block_caller is current_caller():
             raise RuntimeError("the lock is not reentrant, and the caller is in its block: take it only once")
-        deadline = deadline_after(seconds)
-        if not await self._turns.take(seconds):
-            raise TimeoutError(HELD_TEXT)
+        deadline, scope = deadline_after(seconds), AsyncScope(self._client)
+        ticket, hold = object(), None
         try:
+            if not await self._turns.take(seconds, ticket):
+                raise TimeoutError(HELD_TEXT)
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False
-            await hold._begin(seconds_until(deadline))
+            await hold._begin(seconds_until(deadline), scope)
         except BaseException:
-            self._turns.give()
+            self._turns.leave(ticket)
+            if hold is not None:
+                await hold._give_up()
             raise
-        self._hold, self._is_locked = hold, True
+        self._hold, self._ticket, self._is_locked = hold, ticket, True
 
     def _new_hold(self) -> AsyncPlace:
         return AsyncPlace(self._client, self._name, self._ttl, value=self._value)

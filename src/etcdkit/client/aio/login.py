@@ -12,7 +12,10 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
 from etcdkit.client.core.failure import with_reason
+
+# sync: from etcdkit.client.reentry import RPC_PACKAGE, count_entries
 from etcdkit.client.rpc.aio_caller import AsyncCaller, AsyncLogin
+from etcdkit.client.rpc.aio_pool import AsyncPool
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
 LOGIN_SECONDS: Final = 60.0
@@ -37,20 +40,23 @@ class AsyncSharedLogin(AsyncLogin):
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
+        # sync: if count_entries(RPC_PACKAGE) > 1:  # in a signal handler: the shared login may wait for this thread
+        # sync:     return super().renew(client, deadline)
+        pool = client.pool
         await client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt()
-        attempt = self._attempts.setdefault(home, own)
-        if attempt is own:
-            try:
-                own.work = AsyncBackground(partial(self._log_in, home, own), "login")
-            except RuntimeError:  # no thread can start while the interpreter ends
-                del self._attempts[home]
-                return await super().renew(client, deadline)
-            except BaseException:  # from a signal handler: no call may wait for a login that has not started
-                self._attempts.pop(home, None)
-                own.is_over.set()
+        try:
+            attempt = self._attempts.setdefault(home, own)
+            if attempt is own:
+                own.work = AsyncBackground(partial(self._log_in, home, own, pool), "login")
+                own.work.start()
+        except BaseException as failure:  # no call may wait for a login that has not started
+            self._forget(home, own)
+            if not isinstance(failure, RuntimeError):
                 raise
+            return await super().renew(client, deadline)  # no thread can start while the interpreter ends
         while not await attempt.is_over.wait_for(LOOK_SECONDS):
+            pool.check_open()
             await client.connected(deadline)
         if (error := attempt.error) is not None:
             raise with_reason(type(error)(error.text, error.code), error.reason)
@@ -59,15 +65,20 @@ class AsyncSharedLogin(AsyncLogin):
         """End the login that runs."""
         attempt = self._attempts.pop(current_home(), None)
         if attempt is not None and attempt.work is not None:
-            await attempt.work.stop()
             attempt.is_over.set()
+            await attempt.work.stop()
 
-    async def _log_in(self, home: object, attempt: _Attempt, stopping: AsyncFlag) -> None:
+    async def _log_in(self, home: object, attempt: _Attempt, pool: AsyncPool, stopping: AsyncFlag) -> None:
         try:
-            if self.token is None:
-                await self._connections.current().authenticate(self._seconds)
+            client = self._connections.current()
+            if self.token is None and not pool.is_over:
+                await client.authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error
         finally:
+            self._forget(home, attempt)
+
+    def _forget(self, home: object, attempt: _Attempt) -> None:
+        if self._attempts.get(home) is attempt:
             self._attempts.pop(home, None)
-            attempt.is_over.set()
+        attempt.is_over.set()

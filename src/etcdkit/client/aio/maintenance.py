@@ -13,6 +13,7 @@ from etcdkit.base.errors import EtcdError, NotLeader
 from etcdkit.base.files import open_private
 from etcdkit.client.aio.cluster import AsyncCluster
 from etcdkit.client.aio.runtime import sync_file
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.attempts import leader_endpoints
 from etcdkit.client.core.failure import explain
@@ -154,13 +155,14 @@ class AsyncMaintenance:
         await client.maintenance.move_leader(members[-1].id)
         ```
         """
-        members = await AsyncCluster(self._client).members()
-        status = await self.status()
+        scope = AsyncScope(self._client)
+        members = await AsyncCluster(scope).members()
+        status = await AsyncMaintenance(scope).status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)
         for endpoint in leader_endpoints(urls[0] if urls else "", len(members)):
             with suppress(NotLeader):
-                await self._client.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
+                await scope.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
                 return
         raise NotLeader
 

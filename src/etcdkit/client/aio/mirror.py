@@ -23,7 +23,8 @@ from typing import Final
 
 from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.client.aio.pages import read_prefix
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag, resolve
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, resolve
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import explain
 from etcdkit.client.core.watch import Output
@@ -76,10 +77,11 @@ class AsyncMirror(Mapping[str, KeyValue]):
         # sync: if iscoroutinefunction(on_change):
         # sync:     raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
         self._client = client
+        self._scope = AsyncScope(client)
         self._prefix = to_bytes(prefix)
         self._on_change = on_change
         self._in_block = threading.Lock()  # never waited for
-        self._guard = threading.Lock()  # for `_found`, `revision` and `_changed`; never held while waiting
+        self._guard = threading.RLock()  # for `_found`, `revision` and `_changed`; never held while waiting
         self._found: dict[str, KeyValue] = {}
         self._changed = AsyncFlag()  # is set and replaced whenever `revision` or `error` changes
         self._following: AsyncBackground | None = None
@@ -91,16 +93,19 @@ class AsyncMirror(Mapping[str, KeyValue]):
 
     async def __aenter__(self) -> AsyncMirror:
         if self._following is not None and self._following.home.is_gone:
-            self._guard, self._in_block, self._following = threading.Lock(), threading.Lock(), None
+            self._guard, self._in_block, self._following = threading.RLock(), threading.Lock(), None
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the mirror is in a block already: read it as it is, or make one with client.mirror()")
         try:
-            revision, found = await read_prefix(self._client, self._prefix)
+            self._scope = AsyncScope(self._client)
+            revision, found = await read_prefix(self._scope, self._prefix)
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
             self._start()
         except BaseException:
+            self._close_watch()  # which also ends the background
+            self._following = None
             self._in_block.release()
             raise
         return self
@@ -110,10 +115,13 @@ class AsyncMirror(Mapping[str, KeyValue]):
         following, self._following = self._following, None
         if following is None:
             return
-        if following.home.is_forked:
-            self._guard = threading.Lock()
         try:
+            if following.home.is_forked:
+                self._guard = threading.RLock()
             await following.stop(self._close_watch)
+        except INTERRUPTS:
+            await following.stop(self._close_watch)
+            raise
         finally:
             self._note(error)
             self._in_block.release()
@@ -206,7 +214,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 await self._skip_quiet_revisions(min(PROBE_SECONDS, left or PROBE_SECONDS))
                 pause = min(2 * pause, ASK_SECONDS_MAX)
 
-    def _reading(self) -> threading.Lock:
+    def _reading(self) -> threading.RLock:
         """Return the guard, after making sure that there is something to read and that it is followed."""
         if not self.revision:
             raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
@@ -216,7 +224,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
 
     def _follow_here(self) -> None:
         """Go on in a forked process, or in the next event loop. The old one's thread may have held the guard."""
-        self._guard, self._changed = threading.Lock(), AsyncFlag()
+        self._guard, self._changed = threading.RLock(), AsyncFlag()
+        self._scope = AsyncScope(self._client)
         self._error = Unreachable("the mirror has not yet caught up in this process or event loop")
         caught_up = self._changed
         self._start()
@@ -226,12 +235,12 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Revisions that changed only other keys never come by the watch. Go on to the newest if nothing differs."""
         with self._guard:
             revision, count = self.revision, len(self._found)
-        first, end = self._client.space.prefix(self._prefix)
+        first, end = self._scope.space.prefix(self._prefix)
         none_written = compare("mod", first, "<", revision + 1)
         none_written.range_end = end
         request = txn_request([none_written], [range_request(first, range_end=end, count_only=True)])
         try:
-            answer = await self._client.call(method.KV_TXN_READ, request, timeout=seconds)
+            answer = await self._scope.call(method.KV_TXN_READ, request, timeout=seconds)
         except EtcdError:
             return  # the background tells it in `error`
         if answer.succeeded and answer.responses[0].response_range.count == count:
@@ -244,10 +253,11 @@ class AsyncMirror(Mapping[str, KeyValue]):
     def _start(self) -> None:
         self._open_watch()  # at once, so that the end of the client ends it
         self._following = AsyncBackground(self._follow, f"mirror {self._prefix!r}")
+        self._following.start()
 
     def _open_watch(self) -> AsyncWatcher:
-        first, end = self._client.space.prefix(self._prefix)
-        self._watcher = self._client.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
+        first, end = self._scope.space.prefix(self._prefix)
+        self._watcher = self._scope.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
         self._watcher.supervise()
         return self._watcher
 
@@ -260,7 +270,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         assert watcher is not None
         is_outdated = False
         try:
-            while not (stopping.is_set() or watcher.is_closed):  # by the end of the block, or of the client
+            while not (stopping.is_set() or watcher.is_closed or self._scope.is_closed):
                 try:
                     if is_outdated or self._error is not None:
                         await self._read_again(stopping)
@@ -276,7 +286,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 except (Compacted, FutureRev, _OtherHistory):
                     is_outdated = True
                 except EtcdError as error:
-                    if not (stopping.is_set() or watcher.is_closed):
+                    if not (stopping.is_set() or watcher.is_closed or self._scope.is_closed):
                         self._note(explain(error))
                         self._page_seconds = min(2 * self._page_seconds, PAGE_SECONDS_MAX)
                         await stopping.wait_for(RETRY_SECONDS)
@@ -317,7 +327,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
                 is_connected = False
             elif update.kind is Output.PROGRESS:
                 progress = update.response.header.revision
-            events = map(self._client.space.event, update.response.events)
+            events = map(self._scope.space.event, update.response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 await self._take(list(changes), revision, stopping)
         return None
@@ -325,8 +335,8 @@ class AsyncMirror(Mapping[str, KeyValue]):
     async def _probe(self, watcher: AsyncWatcher, is_connected: bool, *, is_overdue: bool) -> int | None:
         """Return the cluster's revision, or None if it has gone back. Raise EtcdError if it does not answer."""
         known = self.revision
-        request = range_request(self._client.space.prefix(self._prefix)[0], count_only=True)
-        newest = (await self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
+        request = range_request(self._scope.space.prefix(self._prefix)[0], count_only=True)
+        newest = (await self._scope.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
         if newest > known and is_overdue:  # etcd's gRPC proxy does not answer progress requests
             await self._skip_quiet_revisions(PROBE_SECONDS)
         elif newest > known and is_connected:
@@ -338,7 +348,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        _, found = await read_prefix(self._client, self._prefix, revision=revision, timeout=self._page_seconds)
+        _, found = await read_prefix(self._scope, self._prefix, revision=revision, timeout=self._page_seconds)
         if own != {self._name(kv): kv for kv in found}:
             raise _OtherHistory
         self._page_seconds = CATCH_UP_SECONDS
@@ -346,7 +356,7 @@ class AsyncMirror(Mapping[str, KeyValue]):
     async def _read_again(self, stopping: AsyncFlag) -> None:
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
-        revision, found = await read_prefix(self._client, self._prefix, timeout=self._page_seconds)
+        revision, found = await read_prefix(self._scope, self._prefix, timeout=self._page_seconds)
         now = {self._name(kv): kv for kv in found}
         if stopping.is_set():
             return

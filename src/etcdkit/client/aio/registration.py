@@ -8,7 +8,7 @@ from contextlib import suppress
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
 from etcdkit.client.aio.lease import RETRY_SECONDS
-from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.aio.waiting import AsyncWait
 from etcdkit.client.log import logger
@@ -30,14 +30,14 @@ class AsyncRegistrationHold(AsyncHold):
         entry = put_request(key, self._value, lease=self._lease.id)
         request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
         with suppress(PermissionDenied):  # the condition needs the right to read
-            answer = await self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+            answer = await wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
             if answer.succeeded:
                 return key, answer.header.revision
             found = answer.responses[0].response_range.kvs[0]
             if found.lease == self._lease.id:  # an earlier attempt of this call has written it
                 return key, found.mod_revision
         # A plain put cannot fail over: a late copy of it would overwrite a newer value.
-        revision = await self._client.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
+        revision = await wait.scope.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
         return key, revision
 
 
@@ -73,22 +73,34 @@ class AsyncRegistration:
         try:
             self._hold = await self._register(None)
             self._keeping = AsyncBackground(self._keep, f"registration {self._key!r}")
+            self._keeping.start()
         except BaseException:
-            self._in_block.release()
+            await self._end()
             raise
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
+        if self._keeping is not None:
+            await self._end()
+
+    async def _end(self) -> None:
         keeping, self._keeping = self._keeping, None
-        if keeping is None:
-            return
         try:
-            await keeping.stop(self._wake)
+            await self._stop(keeping)
+        except INTERRUPTS:
+            await self._stop(keeping)
+            raise
         finally:
-            hold, self._hold = self._hold, None
+            self._hold = None
             self._in_block.release()
-            if hold is not None:
-                await hold._end()
+
+    async def _stop(self, keeping: AsyncBackground | None) -> None:
+        try:
+            if keeping is not None:
+                await keeping.stop(self._wake)
+        finally:
+            if self._hold is not None:
+                await self._hold._end()
 
     async def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
@@ -113,7 +125,11 @@ class AsyncRegistration:
 
     async def _register(self, timeout: float | None) -> AsyncRegistrationHold:
         hold = AsyncRegistrationHold(self._client, self._key, self._value, self._ttl)
-        await hold._begin(timeout)
+        try:
+            await hold._begin(timeout)
+        except INTERRUPTS:
+            await hold._give_up()
+            raise
         return hold
 
     async def _keep(self, stopping: AsyncFlag) -> None:

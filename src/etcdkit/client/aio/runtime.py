@@ -11,6 +11,7 @@ import weakref
 from asyncio import sleep as sleep
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
+from functools import partial
 from math import inf
 from time import monotonic
 from typing import BinaryIO, Final, Literal, TypeAlias, TypeVar
@@ -28,6 +29,8 @@ Value = TypeVar("Value")
 AsyncOutcome: TypeAlias = Awaitable[Value] | Value
 # These come only where the code expects them. Any other exception may come from a signal handler, at any line.
 EXPECTED_ERRORS: Final = (EtcdError, TimeoutError, asyncio.CancelledError)
+# What a signal handler may raise in a coroutine.
+INTERRUPTS: Final = (KeyboardInterrupt, SystemExit)
 # An event loop has only weak references to its tasks.
 _SHIELDED: set[asyncio.Task[None]] = set()
 
@@ -39,6 +42,7 @@ class AsyncConnections:
         self._options = options
         self.login: AsyncLogin | None = None  # for all of them
         self._clients: WeakKeyDictionary[asyncio.AbstractEventLoop, Clients] = WeakKeyDictionary()
+        self._pids: WeakKeyDictionary[asyncio.AbstractEventLoop, int] = WeakKeyDictionary()
         self._last: tuple[weakref.ref[asyncio.AbstractEventLoop], AsyncRpcClient] | None = None  # with all endpoints
 
     def current(self, endpoints: tuple[str, ...] = ()) -> AsyncRpcClient:
@@ -55,6 +59,7 @@ class AsyncConnections:
         clients = self._clients.get(loop)
         if clients is None:
             self._forget_closed_loops()
+            self._pids[loop] = os.getpid()
             clients = self._clients[loop] = {}
         client = clients.get(endpoints)
         if client is None:
@@ -75,12 +80,18 @@ class AsyncConnections:
         return self.current().watch(request)
 
     async def close(self) -> None:
-        """Close the connections of the running loop, and end their watches. Others end with their loops."""
+        """Close the connections of all event loops of this process, and end their calls and watches."""
         try:
             loop = asyncio.get_running_loop()
         except RuntimeError:
             return  # a forked process, in which its parent's loop does not run: the connections are the parent's
         self._last = None
+        for reference in self._clients.keyrefs():
+            other = reference()
+            if other is not None and other is not loop and self._pids[other] == os.getpid():
+                for client in list(self._clients.pop(other, {}).values()):
+                    client.pool.is_over = True
+                    _call_in(other, partial(detach, client.close))
         for client in self._clients.pop(loop, {}).values():
             await client.close()
 
@@ -163,6 +174,9 @@ class AsyncBackground:
         self.home = AsyncHome()
         self._stopping = AsyncFlag()
         self._task = asyncio.create_task(self._run(work), name=name)
+
+    def start(self) -> None:
+        """A task starts by itself, at the caller's next wait."""
 
     async def _run(self, work: Callable[[AsyncFlag], Awaitable[None]]) -> None:
         await work(self._stopping)

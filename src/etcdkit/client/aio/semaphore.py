@@ -7,7 +7,7 @@ import sys
 import threading
 
 from etcdkit.client.aio.places import AsyncPlace
-from etcdkit.client.aio.runtime import AsyncFlag, current_caller
+from etcdkit.client.aio.runtime import INTERRUPTS, AsyncFlag, current_caller
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
@@ -49,7 +49,7 @@ class AsyncSemaphore:
         self._limit = limit
         self._ttl = ttl
         self._timeout = timeout
-        self._guard = threading.Lock()  # never held while waiting
+        self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[AsyncSlot] = []
         self._acquired: list[AsyncSlot] = []
 
@@ -66,9 +66,7 @@ class AsyncSemaphore:
     async def __aenter__(self) -> AsyncSlot:
         if self._timeout is None and len(_own(self._of_blocks)) >= self._limit:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
-        slot = await self._take(self._of_blocks, self._timeout)
-        slot._frame = sys._getframe(1)
-        return slot
+        return await self._take(self._of_blocks, self._timeout, sys._getframe(1))
 
     async def __aexit__(self, *exc_info: object) -> None:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
@@ -105,20 +103,38 @@ class AsyncSemaphore:
             raise RuntimeError("the caller has no slot of the semaphore: use it in its block, or after acquire()")
         return max(own, key=lambda slot: slot.revision)
 
-    async def _take(self, slots: list[AsyncSlot], seconds: float | None) -> AsyncSlot:
+    async def _take(self, slots: list[AsyncSlot], seconds: float | None, frame: object = None) -> AsyncSlot:
         slot = AsyncSlot(self._client, self._name, self._limit, self._ttl, seconds)
-        await slot._begin(slot._wait_seconds)
-        with self._guard:
-            slots.append(slot)
+        try:
+            await slot._begin(slot._wait_seconds)
+            slot._frame = frame
+            with self._guard:
+                slots.append(slot)
+        except BaseException:
+            self._forget(slots, slot)
+            await slot._give_up()
+            raise
         return slot
 
     async def _give(self, slots: list[AsyncSlot], frame: object = None) -> None:
         """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
+        slot = None
+        try:
+            with self._guard:
+                if not slots:
+                    raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
+                of_frame = [each for each in slots if frame is not None and each._frame is frame]
+                slot = next(reversed(of_frame or _own(slots)), slots[0])
+                self._forget(slots, slot)
+            await slot._end()
+        except INTERRUPTS:
+            if slot is not None:
+                self._forget(slots, slot)
+                await slot._end()
+            raise
+
+    def _forget(self, slots: list[AsyncSlot], slot: AsyncSlot) -> None:
+        slot._frame = None
         with self._guard:
-            if not slots:
-                raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
-            of_frame = [slot for slot in slots if frame is not None and slot._frame is frame]
-            slot = next(reversed(of_frame or _own(slots)), slots[0])
-            slots.remove(slot)
-            slot._frame = None
-        await slot._end()
+            if slot in slots:
+                slots.remove(slot)

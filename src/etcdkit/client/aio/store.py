@@ -7,6 +7,7 @@ from typing import Protocol
 
 from google.protobuf.message import Message
 
+from etcdkit.client.aio.lifecycle import AsyncLifecycle
 from etcdkit.client.options import Options
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
@@ -18,7 +19,7 @@ from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 class AsyncStore(Protocol):
     options: Options
     space: Space
-    _closings: int
+    _lifecycle: AsyncLifecycle
     _led_queues: deque[bytes]
 
     @property

@@ -11,14 +11,15 @@ class AsyncTurns:
     """One caller at a time, in the order of arrival. Any caller may end the turn."""
 
     def __init__(self) -> None:
-        self._guard = threading.Lock()  # never held while waiting
+        self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._queue: dict[object, AsyncFlag | None] = {}  # the first one has the turn; None: it did not have to wait
 
-    async def take(self, seconds: float | None, ticket: object = None) -> bool:
+    async def take(self, seconds: float | None, ticket: object) -> bool:
         """Wait at most that long for the turn (None: no limit); return whether the caller has it."""
-        ticket = ticket or object()
         with self._guard:
             own = self._queue[ticket] = AsyncFlag() if self._queue else None
+            if len(self._queue) == 1:  # a signal handler may have ended the other turn just now
+                return True
         has_turn = False
         try:
             has_turn = own is None or await own.wait_for(seconds)
@@ -27,15 +28,11 @@ class AsyncTurns:
                 self.leave(ticket)
         return has_turn
 
-    def give(self) -> None:
-        """End the turn."""
-        with self._guard:
-            ticket = next(iter(self._queue), None)
-        self.leave(ticket)
-
     def leave(self, ticket: object) -> None:
         """End the turn or the wait of a ticket. Idempotent: an interrupted caller need not know how far it came."""
         with self._guard:
             self._queue.pop(ticket, None)
-            if self._queue and (first := next(iter(self._queue.values()))) is not None:
-                first.set()
+            for first in self._queue.values():  # with `next`, a signal handler could change the queue in between
+                if first is not None:
+                    first.set()
+                break

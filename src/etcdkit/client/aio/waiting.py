@@ -16,6 +16,7 @@ from typing import Final
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.aio.lease import AsyncLease
 from etcdkit.client.aio.runtime import sleep
+from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import explain, is_transient
 from etcdkit.client.core.watch import Output
@@ -40,11 +41,10 @@ class AsyncWait:
     def __init__(
         self, client: AsyncStore, timeout: float | None = None, lease: AsyncLease | None = None, text: str = HELD_TEXT
     ) -> None:
-        self._client = client
+        self.scope = AsyncScope(client)
         self._lease = lease
         self._text = text
         self._deadline = inf if timeout is None else monotonic() + timeout
-        self._closings = client._closings
         self._has_waited = False
         self._watch: AsyncWatcher | None = None
         self._events: deque[Event] = deque()
@@ -52,7 +52,7 @@ class AsyncWait:
     def request_seconds(self, least: float = REQUEST_SECONDS_MIN) -> float | None:
         """Return the timeout of a request that begins now."""
         end = min(self._deadline, inf if self._lease is None else self._lease.lost.expires_at)
-        seconds = min(max(end - monotonic(), least), self._client.options.timeout or inf)
+        seconds = min(max(end - monotonic(), least), self.scope.options.timeout or inf)
         return None if seconds == inf else seconds
 
     async def read(self, *requests: rpc.RangeRequest) -> tuple[rpc.ResponseHeader, list[rpc.RangeResponse]]:
@@ -60,10 +60,10 @@ class AsyncWait:
         while True:
             seconds = self.request_seconds(LOOK_SECONDS if self._has_waited else REQUEST_SECONDS_MIN)
             try:
-                answer = await self._client.call(method.KV_TXN_READ, txn_request([], requests), timeout=seconds)
+                answer = await self.scope.call(method.KV_TXN_READ, txn_request([], requests), timeout=seconds)
                 return answer.header, [response.response_range for response in answer.responses]
             except EtcdError as error:
-                if not self._has_waited:
+                if not (self._has_waited or self.scope.is_closed):
                     raise
                 await self._outlast(error)
 
@@ -72,7 +72,7 @@ class AsyncWait:
         self.close()
         self._check()
         request.start_revision = after.revision + 1
-        self._watch = self._client.open_watch(request)
+        self._watch = self.scope.open_watch(request)
         self._watch.supervise(after)
         self._events.clear()
         self._has_waited = True
@@ -95,7 +95,7 @@ class AsyncWait:
                     continue
                 if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
                     raise update.error or Closed
-                self._events.extend(map(self._client.space.event, update.response.events))
+                self._events.extend(map(self.scope.space.event, update.response.events))
         except Compacted:
             pass
         except EtcdError as error:
@@ -109,14 +109,14 @@ class AsyncWait:
             watch.close()
 
     async def _outlast(self, error: EtcdError) -> None:
-        if not is_transient(error):
+        if not (is_transient(error) or self.scope.is_closed):
             raise error
         self._check(f"the cluster does not answer: {error}")
         await sleep(RETRY_SECONDS)
 
     def _check(self, cause: str = "") -> None:
         """Raise if the wait is over."""
-        if self._client._closings != self._closings:
+        if self.scope.is_closed:
             raise Closed
         if self._lease is not None and self._lease.lost.is_set():
             raise LeaseLost

@@ -26,7 +26,6 @@ PAUSE_SECONDS: Final = 0.1
 
 
 class Members(Protocol):
-    pool: AsyncPool
     health: Health
 
     def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None: ...
@@ -35,8 +34,11 @@ class Members(Protocol):
 class AsyncHedgedRead:
     """One read whose first call is slow. `patience`: the seconds after which one more member is asked."""
 
-    def __init__(self, client: Members, path: bytes, body: bytes, deadline: float | None, patience: float) -> None:
+    def __init__(
+        self, client: Members, pool: AsyncPool, path: bytes, body: bytes, deadline: float | None, patience: float
+    ) -> None:
         self._client = client
+        self._pool = pool
         self._path = path
         self._body = body
         self._deadline = deadline
@@ -63,7 +65,7 @@ class AsyncHedgedRead:
     async def _ask_another(self, after: int, metadata: Metadata) -> None:
         self._ask_at = monotonic() + self._patience
         busy = [connection.place for connection in self._calls]
-        found = await self._client.pool.dial(after, min(self._ask_at, self._end), busy)
+        found = await self._pool.dial(after, min(self._ask_at, self._end), busy)
         if found is not None and not isinstance(found, EtcdError):
             try:
                 self._calls[found] = await found.channel.begin(self._path, self._body, self._deadline, metadata)

@@ -6,7 +6,7 @@ import asyncio
 import os
 import time
 from collections.abc import AsyncGenerator, Collection
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from math import inf
 from typing import Final, Protocol
@@ -32,6 +32,10 @@ FALLBACK_FRACTION: Final = 0.9
 OVERFLOW_DIAL_SECONDS: Final = 1.0
 # Longer than pings need to find a silent connection.
 OVERFLOW_AVOID_SECONDS: Final = 30.0
+# How a caller leaves a call early.
+CANCELLATION: Final = asyncio.CancelledError
+# A cancelled call may have had no time at all. So a short pause of the member must not fail the other calls.
+CANCELLED_ANSWER_SECONDS: Final = 5.0
 
 
 class Closable(Protocol):
@@ -88,9 +92,9 @@ class AsyncConnection:
         for channel in (self.channel, *self._overflow):
             channel.drop_if_idle()
 
-    def doubt(self) -> None:
-        """A call had no answer in time: the server may hang, so it must answer a ping."""
-        self.channel.check_alive(ANSWER_SECONDS)
+    def doubt(self, *, is_cancelled: bool = False) -> None:
+        """A call has ended without an answer: the server may hang, so it must answer a ping."""
+        self.channel.check_alive(CANCELLED_ANSWER_SECONDS if is_cancelled else ANSWER_SECONDS)
 
     async def connect(self) -> None:
         """Connect unless connected; raises EtcdError with the text of Go's dialer."""
@@ -140,7 +144,7 @@ async def _try_connect(channel: Channel) -> BaseException | None:
 
 
 class AsyncPool:
-    """Belongs to one event loop, whose tasks share it."""
+    """Belongs to one event loop, whose tasks share it. `close` ends it for good."""
 
     def __init__(self, health: Health, dialing: Dialing) -> None:
         self._health = health
@@ -148,6 +152,8 @@ class AsyncPool:
         self._connections: list[AsyncConnection | None] = [None] * len(health.endpoints)
         self._watchers: WeakSet[Closable] = WeakSet()
         self._finalizer: AsyncGenerator[None, None] | None = None
+        self._waits: set[asyncio.Timeout] = set()
+        self.is_over = False
         self.authenticating = asyncio.Lock()
 
     def find_ready(self, at: int, deadline: float | None = None) -> AsyncConnection | None:
@@ -159,25 +165,26 @@ class AsyncPool:
         self, first: int, deadline: float | None, without: Collection[int] = ()
     ) -> AsyncConnection | EtcdError | None:
         """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""
+        self.check_open()
         if self._finalizer is None:
             self._finalizer = _drop_with_loop(self._connections)
             await anext(self._finalizer)
-        race = AsyncRace(AsyncConnection.connect, self._health.stagger_seconds(deadline))
+        race = AsyncRace(self._connect, self._health.stagger_seconds(deadline))
         winner = error = None
-        with suppress(TimeoutError):
-            async with asyncio.timeout(None if deadline is None else deadline - time.monotonic()):
-                winner = await race.run(self._connection(at) for at in self._health.order(first, without))
+        async with self._until_closed(None if deadline is None else deadline - time.monotonic()):
+            winner = await race.run(self._connection(at) for at in self._health.order(first, without))
+        self.check_open()
         for connection, cause in race.failures.items():
             error = cause if isinstance(cause, EtcdError) else connection.dial_error(cause)
             self._health.note_failure(connection.place, error)
         return winner or error
 
-    @staticmethod
-    async def pause(seconds: float, deadline: float | None = None) -> None:
+    async def pause(self, seconds: float, deadline: float | None = None) -> None:
         if deadline is not None:
             seconds = min(seconds, deadline - time.monotonic())
-        if seconds > 0:
-            await asyncio.sleep(seconds)
+        if seconds > 0 and not self.is_over:
+            async with self._until_closed(None):
+                await asyncio.sleep(seconds)
 
     @staticmethod
     async def read(stream: ClientStream, seconds: float | None) -> bytes | None:
@@ -189,7 +196,19 @@ class AsyncPool:
         """The watch ends with `close`; otherwise its reader would connect again."""
         self._watchers.add(watcher)
 
+    def check_open(self) -> None:
+        """Raise EtcdError after `close`."""
+        if self.is_over:
+            raise errors.closed_error()
+
+    def successor(self) -> AsyncPool:
+        return AsyncPool(self._health, self._dialing)
+
     async def close(self) -> None:
+        self.is_over = True
+        for wait in self._waits:
+            if not wait.expired():
+                wait.reschedule(0)
         for watcher in list(self._watchers):
             watcher.close()
         for connection in self._connections:
@@ -198,6 +217,23 @@ class AsyncPool:
         finalizer, self._finalizer = self._finalizer, None
         if finalizer is not None:
             await finalizer.aclose()
+
+    @asynccontextmanager
+    async def _until_closed(self, seconds: float | None) -> AsyncGenerator[None, None]:
+        """End the block after that time, or at `close`."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds) as wait:
+                self._waits.add(wait)
+                try:
+                    yield
+                finally:
+                    self._waits.remove(wait)
+
+    async def _connect(self, connection: AsyncConnection) -> None:
+        self.check_open()
+        await connection.connect()
+        if self.is_over:
+            connection.close()
 
     def _connection(self, at: int) -> AsyncConnection:
         connection = self._connections[at]

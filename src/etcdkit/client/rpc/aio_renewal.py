@@ -11,6 +11,7 @@ from etcdkit.client.core.attempts import KEEP_ALIVE, KEEP_ALIVES_PER_TTL, Attemp
 from etcdkit.client.core.failure import Failure, classify, timeout_error
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.aio_caller import AsyncCaller
+from etcdkit.client.rpc.aio_pool import CANCELLATION
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import ClientStream
 
@@ -38,17 +39,21 @@ class AsyncRenewal:
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
         limit = self._client.patience_seconds
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
+        pool = self._client.pool
         while True:
             try:
+                pool.check_open()
                 answer = await self._attempt(deadline, min(patience, limit))
             except EtcdError as error:
                 lost = self._stream
                 self.close()
                 pause = self._client.retry(attempts, lost, method.LEASE_KEEP_ALIVE_PATH, error)
-                await self._client.pool.pause(min(pause, left / 10), deadline)
+                await pool.pause(min(pause, left / 10), deadline)
                 if classify(error) is Failure.TIMED_OUT:
                     limit *= 2
-            except BaseException:
+            except BaseException as error:
+                if self._stream is not None and isinstance(error, CANCELLATION):
+                    self._client.note_cancelled(self._client.connection_of(self._stream))
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:

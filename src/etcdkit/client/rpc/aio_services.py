@@ -117,10 +117,12 @@ class Leases(_Service):
         The renewals happen while the caller iterates: if it does something else for longer than the TTL, the lease
         expires.
         """
+        pool = self._client.pool
         with self.renewal(lease_id) as renewal:
             while (answer := await renewal.renew(None)).TTL > 0:
                 yield answer
-                await self._client.pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
+                await pool.pause(answer.TTL / attempts.KEEP_ALIVES_PER_TTL)
+                pool.check_open()
 
 
 class Cluster(_Service):
@@ -191,8 +193,9 @@ class Maintenance(_Service):
         if member_id or alarm:
             request = rpc.AlarmRequest(action=rpc.AlarmRequest.DEACTIVATE, memberID=member_id, alarm=alarm)
             return await self._client.call(method.MAINTENANCE_ALARM, request, timeout)
-        disarmed = rpc.AlarmResponse()
+        disarmed, pool = rpc.AlarmResponse(), self._client.pool
         for raised in (await self.alarms(timeout=timeout)).alarms:
+            pool.check_open()
             answer = await self.disarm(raised.memberID, raised.alarm, timeout=timeout)
             disarmed.alarms.extend(answer.alarms)
         return disarmed

@@ -18,9 +18,9 @@ from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.channel import ClientCall, ClientStream
 from etcdkit.transport.grpc.client_call import never_sent
+from etcdkit.transport.grpc.keepalive import HEALTH_PATH
 
 PROGRESS_REQUEST: Final = rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()).SerializeToString()
-HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
 # It only ends a health check that is not waited for any more.
 HEALTH_SECONDS_MAX: Final = 60.0
 # What has arrived is read even if no time is left: the caller may not have read for a long time.

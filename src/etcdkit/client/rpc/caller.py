@@ -13,6 +13,7 @@ Rules
   * With a user, the first call authenticates; `core.token` decides when to log in again.
   * With `keepalive`, a server that hangs without closing its connection counts as lost. Otherwise a call without a
     timeout, such as a watch, waits for it for ever.
+  * A call stays with the pool in which it began, so that `close` ends it, although later calls connect again.
   * Each failed attempt is passed to `report` with its original status; the caller gets it as `errors.client_error`.
 """
 
@@ -38,7 +39,7 @@ from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
-from etcdkit.client.rpc.pool import Connection, Pool
+from etcdkit.client.rpc.pool import CANCELLATION, Connection, Pool
 from etcdkit.client.rpc.request import is_read_only
 from etcdkit.client.rpc.rotation import Setbacks
 from etcdkit.pb import rpc_pb2 as rpc
@@ -71,7 +72,9 @@ class Login(Token):
 
     def renew(self, client: Caller, deadline: float | None) -> None:
         """Get a token. Raise EtcdError."""
-        with client.pool.authenticating:
+        pool = client.pool
+        with pool.authenticating:
+            pool.check_open()
             if self.token is None:
                 client.authenticate(None if deadline is None else max(deadline - monotonic(), 0.0))
 
@@ -139,13 +142,15 @@ class Caller:
             attempts.require_leader(is_read_only=type(request) is rpc.TxnRequest and is_read_only(request))
         if self.limited_seconds:
             attempts.wait_for_limits(self.limited_seconds, monotonic())
+        pool = self.pool
         while True:
             try:
+                pool.check_open()
                 return target.answer.FromString(self._attempt(target, body, attempts))
             except EtcdError as error:
                 if not attempts.is_expected(error, monotonic()):
                     self.tell(attempts.failures, error)
-                self.pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
+                pool.pause(self.retry(attempts, None, target.path, error), attempts.deadline)
 
     def open_stream(
         self, path: bytes, deadline: float | None = None, *, needs_leader: bool = True, renews_token: bool = True
@@ -172,10 +177,12 @@ class Caller:
         """Send one request on a new stream, and yield the messages of the answer. Closing it ends the call. `deadline`:
         until then a member must be reached. Until the first message, a failure is a reason to ask the other members."""
         attempts = Attempts(READ, len(self.endpoints), deadline, can_log_in=self.has_user, limit=len(self.endpoints))
+        pool = self.pool
         while True:
             stream = None
             has_begun = False
             try:
+                pool.check_open()
                 stream = self.open_stream(path, deadline, needs_leader=needs_leader)
                 stream.write(request.SerializeToString())
                 if path != method.WATCH_PATH:  # etcd's gRPC proxy ends a watch with its requests
@@ -187,7 +194,7 @@ class Caller:
             except EtcdError as error:
                 if has_begun:
                     raise errors.client_error(error) from None
-                self.pool.pause(self.retry(attempts, stream, path, error), deadline)
+                pool.pause(self.retry(attempts, stream, path, error), deadline)
             finally:
                 if stream is not None:
                     stream.cancel()
@@ -205,8 +212,9 @@ class Caller:
         self._login.note_login(other._login.token)
 
     def close(self) -> None:
-        """Close all connections."""
-        self.pool.close()
+        """Close all connections, and end the calls that are running."""
+        pool = self.pool
+        pool.close()
 
     def interrupt(self) -> None:
         """End the client for good: the call that waits fails, and every later one. Any thread may call this."""
@@ -235,6 +243,11 @@ class Caller:
         if kind is Failure.TIMED_OUT:
             connection.doubt()
 
+    def note_cancelled(self, connection: Connection) -> None:
+        """As after a timeout: a caller that always cancels first must not stay on a member that hangs."""
+        self.health.note_cancelled(connection.place)
+        connection.doubt(is_cancelled=True)
+
     def note_lost(self, stream: BlockingStream | None, path: bytes, error: EtcdError) -> None:
         """A stream has failed, or could not be opened, and another one follows."""
         self._note_stream_failure(stream, error)
@@ -261,7 +274,7 @@ class Caller:
             self._login.note_failure(token, classify(error), monotonic())
 
     def _attempt(self, target: Method[Answer], body: bytes, attempts: Attempts) -> bytes:
-        deadline = attempts.deadline
+        deadline, pool = attempts.deadline, self.pool
         if self._request_bytes_max is not None and len(body) > self._request_bytes_max:
             text = f"trying to send message larger than max ({len(body)} vs. {self._request_bytes_max})"
             raise EtcdError(text, RESOURCE_EXHAUSTED)
@@ -287,15 +300,21 @@ class Caller:
             self.note_failure(connection, error)
             self._login.note_failure(token, classify(error), monotonic())
             raise
+        except CANCELLATION:
+            self.note_cancelled(connection)
+            raise
         if answer is None:
             from etcdkit.client.rpc.hedging import HedgedRead
 
             attempts.note_hedged()
-            read = HedgedRead(self, target.path, body, deadline, patience)
+            read = HedgedRead(self, pool, target.path, body, deadline, patience)
             try:
                 answer = read.finish(connection, call, metadata)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
+                raise
+            except CANCELLATION:
+                self.note_cancelled(connection)
                 raise
         else:
             self.health.note_success(connection.place)
@@ -306,7 +325,9 @@ class Caller:
         """Return the connection and the token for one attempt."""
         while True:
             if self._login.token is None:
+                pool = self.pool
                 self._login.renew(self, deadline)
+                pool.check_open()
             connection = self.connected(deadline, is_call=is_call)
             if (token := self._login.token) is not None:
                 return connection, token
@@ -315,15 +336,20 @@ class Caller:
         """Return a connection to the next endpoint that can be reached; wait for one until the deadline."""
         last_error: EtcdError | None = None
         rounds, token, was_connected = 0, self._login.token, self._was_connected
+        pool = self.pool
         while deadline is None or monotonic() < deadline:
             at = self.health.next()
-            ready = self.pool.find_ready(at, deadline)
+            ready = pool.find_ready(at, deadline)
             if ready is not None:
                 return ready
             # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
             places = range(len(self.health.endpoints))
-            is_only = is_call and not any(self.pool.find_ready(place, deadline) for place in places)
-            found = self.pool.dial(at, deadline)
+            is_only = is_call and not any(pool.find_ready(place, deadline) for place in places)
+            try:
+                found = pool.dial(at, deadline)
+            except CANCELLATION:
+                self.health.note_cancelled(at)
+                raise
             if isinstance(found, Connection):
                 if found.place == at or rounds:  # another one may have been connected all the time
                     self.health.note_connected(found.place)
@@ -332,6 +358,6 @@ class Caller:
                 self._was_connected = True
                 return found
             last_error = found or last_error
-            self.pool.pause(reconnect_seconds(rounds), deadline)
+            pool.pause(reconnect_seconds(rounds), deadline)
             rounds += 1
         raise errors.wait_error(last_error, self.endpoints)

@@ -72,8 +72,10 @@ def preface_error(cause: BaseException | None, address: str) -> EtcdError:
 
 
 def closed_error() -> EtcdError:
-    """Return the error of a call whose client another thread has closed."""
-    return with_reason(EtcdError(CANCELED_TEXT, CANCELED), CLOSED_REASON)
+    """Return the error of a call whose client was closed before this attempt."""
+    error = with_reason(EtcdError(CANCELED_TEXT, CANCELED), CLOSED_REASON)
+    error.is_unsent = True
+    return error
 
 
 def wait_error(last_dial: EtcdError | None, endpoints: Sequence[Endpoint] = ()) -> EtcdError:

@@ -61,6 +61,10 @@ class Health:
             self._failing.add(at)
             logger().warning("endpoint %s failed: %s", self.endpoints[at].shown, error.reason or error.text)
 
+    def note_cancelled(self, at: int) -> None:
+        """The caller has stopped waiting, which may be its own kind of timeout. That is no cause for a warning."""
+        self._rotation.note_failure(at, monotonic())
+
     def note_connected(self, at: int) -> None:
         """A member that is cut off accepts connections, too: it is avoided until it answers a call."""
         if at in self._failing:

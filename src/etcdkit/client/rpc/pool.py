@@ -23,6 +23,8 @@ LOOK_SECONDS: Final = 0.001
 LOOKS_MAX: Final = 8  # unread frames may lie before the end of the connection
 # How soon a client that pauses notices `interrupt`.
 NOTICE_SECONDS: Final = 0.2
+# How a caller leaves a call early: a signal handler may raise anything.
+CANCELLATION: Final = BaseException
 
 
 class Connection:
@@ -44,8 +46,8 @@ class Connection:
             response_bytes_max=dialing.response_bytes_max,
         )
 
-    def doubt(self) -> None:
-        """A call had no answer in time: the server may hang, so it must answer a ping before the next call."""
+    def doubt(self, *, is_cancelled: bool = False) -> None:
+        """A call has ended without an answer: the server may hang, so it must answer a ping before the next call."""
         self._is_doubtful = True
 
     def is_ready(self, deadline: float | None = None) -> bool:
@@ -89,21 +91,21 @@ class Pool:
         self._health = health
         self._dialing = dialing
         self._connections: list[Connection | None] = [None] * len(health.endpoints)
-        self._is_over = False  # set by `interrupt`
+        self.is_over = False  # set by `interrupt`
         self.authenticating = nullcontext()  # one thread needs no lock
 
     def find_ready(self, at: int, deadline: float | None = None) -> Connection | None:
         """Return the connection of a place if it is connected."""
         connection = self._connections[at]
-        return connection if connection is not None and not self._is_over and connection.is_ready(deadline) else None
+        return connection if connection is not None and not self.is_over and connection.is_ready(deadline) else None
 
     def dial(self, first: int, deadline: float | None, without: Collection[int] = ()) -> Connection | EtcdError | None:
         """Try each endpoint once, side by side. Return the first that is connected, else the last failure, if any."""
         connections = (self._connection(at) for at in self._health.order(first, without))
         race: Race[Connection] = Race(self._dialing.seconds_max, self._health.stagger_seconds(deadline))
         attempts = ((connection, attempt) for connection in connections for attempt in connection.attempts(deadline))
-        winner = race.run(attempts, inf if deadline is None else deadline, self._check_open)
-        self._check_open()
+        winner = race.run(attempts, inf if deadline is None else deadline, self.check_open)
+        self.check_open()
         error = None
         for connection, cause in race.failures.items():
             error = connection.dial_error(cause)
@@ -112,7 +114,7 @@ class Pool:
 
     def pause(self, seconds: float, deadline: float | None = None) -> None:
         until = min(time.monotonic() + seconds, inf if deadline is None else deadline)
-        while not self._is_over and (remaining := until - time.monotonic()) > 0:
+        while not self.is_over and (remaining := until - time.monotonic()) > 0:
             time.sleep(min(remaining, NOTICE_SECONDS))
 
     @staticmethod
@@ -127,14 +129,14 @@ class Pool:
 
     def interrupt(self) -> None:
         """End it for good: the call that waits fails, and every later one."""
-        self._is_over = True
+        self.is_over = True
         for connection in self._connections:
             if connection is not None:
                 connection.channel.interrupt()
 
-    def _check_open(self) -> None:
+    def check_open(self) -> None:
         """Raise EtcdError after `interrupt`."""
-        if self._is_over:
+        if self.is_over:
             self.close()
             raise errors.closed_error()
 

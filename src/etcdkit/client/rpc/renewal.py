@@ -12,6 +12,7 @@ from etcdkit.client.core.attempts import KEEP_ALIVE, KEEP_ALIVES_PER_TTL, Attemp
 from etcdkit.client.core.failure import Failure, classify, timeout_error
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.caller import Caller
+from etcdkit.client.rpc.pool import CANCELLATION
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc.blocking import BlockingStream
 
@@ -39,17 +40,21 @@ class Renewal:
         # It doubles with each silence, so that a cluster that is slow everywhere gets the time that it needs.
         limit = self._client.patience_seconds
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
+        pool = self._client.pool
         while True:
             try:
+                pool.check_open()
                 answer = self._attempt(deadline, min(patience, limit))
             except EtcdError as error:
                 lost = self._stream
                 self.close()
                 pause = self._client.retry(attempts, lost, method.LEASE_KEEP_ALIVE_PATH, error)
-                self._client.pool.pause(min(pause, left / 10), deadline)
+                pool.pause(min(pause, left / 10), deadline)
                 if classify(error) is Failure.TIMED_OUT:
                     limit *= 2
-            except BaseException:
+            except BaseException as error:
+                if self._stream is not None and isinstance(error, CANCELLATION):
+                    self._client.note_cancelled(self._client.connection_of(self._stream))
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:

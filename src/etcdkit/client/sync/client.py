@@ -30,6 +30,7 @@ from etcdkit.client.sync.auth import Auth
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.jobs import LED_QUEUES_MAX, JobQueue
 from etcdkit.client.sync.lease import Lease
+from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.client.sync.lock import Election, Lock
 from etcdkit.client.sync.login import SharedLogin
 from etcdkit.client.sync.maintenance import Maintenance
@@ -37,6 +38,7 @@ from etcdkit.client.sync.mirror import Mirror
 from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.sync.registration import Registration
 from etcdkit.client.sync.runtime import Connections, Outcome, Value
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
 from etcdkit.client.sync.stm import Stm, run_transaction, update_key
 from etcdkit.client.sync.txn import Txn
@@ -106,7 +108,7 @@ class Client:
         self._connections = Connections(options)
         self._login = self._connections.login = SharedLogin(self._connections, timeout)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
-        self._closings = 0  # by this a wait notices `close` between two requests
+        self._lifecycle = Lifecycle()
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
@@ -118,7 +120,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """End all watches, mirrors and waits, and close the connections. A later request opens them again.
+        """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.
 
         Leases, locks and registrations go on until their own blocks end.
 
@@ -126,7 +128,16 @@ class Client:
         client.close()
         ```
         """
-        self._closings += 1
+        unsettled = self._lifecycle.close()
+        self._disconnect()
+        if unsettled:
+            try:
+                self._lifecycle.wait_settled(unsettled)
+            finally:
+                self._lifecycle.close()
+                self._disconnect()
+
+    def _disconnect(self) -> None:
         self._connections.close()
         self._login.close()
 
@@ -198,7 +209,7 @@ class Client:
         changes = client.watch(prefix="config/", since=revision + 1)
         ```
         """
-        return read_prefix(self, prefix, timeout=timeout)
+        return read_prefix(Scope(self), prefix, timeout=timeout)
 
     def count(self, prefix: Text = "", *, timeout: float | None = USE_DEFAULT) -> int:
         """Return how many keys begin with `prefix`.
@@ -274,7 +285,7 @@ class Client:
         With `when=lock.is_held` it writes only while the lock is held, and raises LeaseLost otherwise. Any other
         condition that does not hold raises Conflict.
         """
-        return update_key(self, key, change, when, timeout)
+        return update_key(Scope(self), key, change, when, timeout)
 
     def transact(
         self,
@@ -299,7 +310,7 @@ class Client:
         raises, nothing is written. A `timeout` covers all attempts; Conflict is raised if none has succeeded.
         `when` is as in `update`.
         """
-        return run_transaction(self, work, when, timeout)
+        return run_transaction(Scope(self), work, when, timeout)
 
     def delete(self, key: Text, *, timeout: float | None = USE_DEFAULT) -> bool:
         """Delete a key; return whether it existed.

@@ -6,6 +6,9 @@
 
 A hold is used once. `lost` is that of its lease, and is also set when the key is deleted. After each
 lost stream the key is read again: a restore may have brought back an earlier holder, or an earlier value.
+
+A signal handler may raise in any call. So callers keep `_begin` and their own bookkeeping in one `try`, and repeat an
+`_end` that was interrupted.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from typing import Final
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
 from etcdkit.client.core.watch import Output
-from etcdkit.client.errors import LeaseLost
+from etcdkit.client.errors import Closed, LeaseLost
 from etcdkit.client.log import logger
 from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
@@ -86,22 +89,32 @@ class Hold(ABC):
     def _take(self, wait: Wait) -> tuple[bytes, int]:
         """Write a key with the lease, and wait until it counts; return the key and the revision of that write."""
 
-    def _begin(self, timeout: float | None) -> None:
-        """Raise TimeoutError if the key does not count after so many seconds."""
-        wait = Wait(self._client, timeout, self._lease)
+    def _begin(self, timeout: float | None, scope: Store | None = None) -> None:
+        """Raise TimeoutError if the key does not count after so many seconds. `scope`: of an earlier wait."""
+        wait = Wait(scope or self._client, timeout, self._lease)
         self._lease._grant_timeout = wait.request_seconds()
-        self._lease.__enter__()
         try:
+            self._client._lifecycle.note_unsettled(wait)
+            if wait.scope.is_closed:
+                raise Closed
+            self._lease.__enter__()
             with closing(wait):
                 key, revision = self._take(wait)
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
             self._guarding = Background(self._guard, f"hold {key!r}")
+            self._guarding.start()
         except BaseException:
-            self._lease._end_seconds = GIVE_UP_SECONDS
-            self._lease.__exit__()
+            self._give_up()
             raise
+        finally:
+            self._client._lifecycle.unsettled.pop(wait, None)
+
+    def _give_up(self) -> None:
+        """End it because its caller will not get it. Idempotent."""
+        self._lease._end_seconds = GIVE_UP_SECONDS
+        self._end()
 
     def _end(self) -> None:
         """Idempotent. A forked process leaves the hold to its parent."""
@@ -137,6 +150,8 @@ class Hold(ABC):
         self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
         self._watcher.supervise()
         try:
+            if stopping.is_set():  # `_end` may have missed this watch
+                return False
             # The read follows the start of the stream. Before it, a restore could come between the two.
             self._watcher.start(attempt_seconds(self._lease.ttl))
             if not (stopping.is_set() or self._check_key()):

@@ -36,6 +36,8 @@ from etcdkit.client.rpc.request import compare, put_request, range_request, txn_
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold
 from etcdkit.client.sync.pages import PAGE_KEYS, read_pages
+from etcdkit.client.sync.runtime import INTERRUPTS
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.txn import Txn
 from etcdkit.client.sync.waiting import Wait
@@ -106,12 +108,14 @@ class Job(Hold):
             with closing(wait):
                 self._wait_free(wait)
             try:
-                self._begin(seconds_until(deadline))
-            except LeaseLost:
-                self._id = b""
-            else:
+                self._begin(seconds_until(deadline), wait.scope)
                 self._note_lead()
                 return self
+            except LeaseLost:
+                self._id = b""
+            except INTERRUPTS:
+                self._give_up()
+                raise
 
     def __exit__(self, kind: type[BaseException] | None = None, *details: object) -> None:
         # After a failed `finish` the job must not leave the queue without the writes that belong to it.
@@ -119,8 +123,10 @@ class Job(Hold):
         try:
             if kind is None and not is_settled and self._pid == os.getpid():
                 self._remove()
-        finally:
             self._end()
+        except BaseException:
+            self._end()
+            raise
 
     def give_back(self) -> None:
         """Make the job the first of the queue again, now. The end of the block then does nothing.
@@ -269,7 +275,7 @@ class Job(Hold):
         has_none = compare("lease", claims.key, "!=", self._lease.id)
         has_none.range_end = claims.range_end
         request = txn_request([has_none], [*chain, claims], [claims])
-        answer = self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+        answer = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
         return answer.responses[-1].response_range
 
 
@@ -288,11 +294,11 @@ class JobQueue:
         client.queue("jobs").put("resize cat.png")
         ```
         """
-        value = to_bytes(value)
+        value, scope = to_bytes(value), Scope(self._client)
         request = range_request(self._client.space.key(self._prefix + JOBS), count_only=True)
-        revision = (self._client.call(method.KV_RANGE, request, timeout=timeout)).header.revision
+        revision = (scope.call(method.KV_RANGE, request, timeout=timeout)).header.revision
         job = b"%019d-%s" % (revision, os.urandom(12).hex().encode())
-        self._client.put(self._prefix + JOBS + job, value, timeout=timeout)
+        scope.put(self._prefix + JOBS + job, value, timeout=timeout)
 
     def take(self, *, timeout: float | None = None) -> Job:
         """Return the next job. Its block begins when there is one; after `timeout` seconds TimeoutError is raised.
@@ -314,6 +320,6 @@ class JobQueue:
         first, end = self._client.space.prefix(self._prefix + JOBS)
         request = range_request(first, range_end=end, keys_only=True)
         count = 0
-        for page in read_pages(self._client, request, page=10 * PAGE_KEYS, timeout=timeout):
+        for page in read_pages(Scope(self._client), request, page=10 * PAGE_KEYS, timeout=timeout):
             count += sum(JOB_ID.fullmatch(kv.key, len(first)) is not None for kv in page.kvs)
         return count

@@ -10,21 +10,20 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
-from etcdkit.client.core.failure import is_transient
+from etcdkit.client.core.failure import CLOSED_REASON, is_transient
 from etcdkit.client.log import logger
 from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import to_ttl
-from etcdkit.client.sync.runtime import Background, Flag, detach, shielded, sleep
+from etcdkit.client.sync.lifecycle import END_SECONDS, Lifecycle
+from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
 from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import GRANT, REVOKE
 from etcdkit.pb import rpc_pb2 as rpc
 
 # The pause after a failed attempt.
 RETRY_SECONDS: Final = 0.5
-# The end of a block waits so long for the revocation, enough to ask three members; the background does the rest.
-END_SECONDS: Final = 5.0
 # A renewal that is under way changes nothing, so its end is hardly waited for.
 STOP_SECONDS: Final = 0.1
 
@@ -46,6 +45,7 @@ class Lease:
 
     def __init__(self, client: Store | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
+        self._lifecycle: Lifecycle = getattr(client, "_lifecycle", None) or Lifecycle()
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
@@ -70,8 +70,12 @@ class Lease:
             # Counted from before the request: the cluster must not end it earlier than we think.
             self.lost.expires_at = began_at + granted.TTL
             self._renewing = Background(self._renew, f"lease {self.id:x}")
+            self._renewing.start()
         except BaseException:
-            self._in_block.release()
+            if self._renewing is None:
+                self._in_block.release()
+            else:
+                self.__exit__()
             raise
         return self
 
@@ -82,28 +86,39 @@ class Lease:
         try:
             if not renewing.home.is_forked:  # a forked process leaves the lease to its parent
                 shielded(partial(self._end, renewing, self.id, self.lost))
+        except INTERRUPTS:
+            if not renewing.home.is_forked:
+                detach(partial(self._end, renewing, self.id, self.lost))
+            raise
         finally:
             self._in_block.release()
 
     def _end(self, renewing: Background, number: int, lost: Flag) -> None:
-        renewing.stop(lost.set if self._is_revoked else None, STOP_SECONDS)
         if not self._is_revoked:
+            renewing.stop(None, STOP_SECONDS)
             return
-        lost.set()
-        if not self._revoke(number, min(lost.expires_at - monotonic(), self._end_seconds)):
-            detach(partial(self._revoke_later, number, lost.expires_at))
+        try:
+            self._lifecycle.note_unsettled(renewing)
+            renewing.stop(lost.set, STOP_SECONDS)
+            lost.set()
+            if not self._revoke(number, min(lost.expires_at, monotonic() + self._end_seconds)):
+                detach(partial(self._revoke_later, number, lost.expires_at, self._lifecycle.closings))
+        finally:
+            self._lifecycle.unsettled.pop(renewing, None)
 
-    def _revoke(self, number: int, seconds: float) -> bool:
+    def _revoke(self, number: int, deadline: float, *, outlasts_close: bool = True) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
         try:
-            if seconds > 0:
+            if (seconds := deadline - monotonic()) > 0:
                 self._client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), seconds)
         except EtcdError as error:
+            if outlasts_close and error.reason == CLOSED_REASON:  # `close` waits for this attempt
+                return self._revoke(number, deadline, outlasts_close=False)
             return not is_transient(error)
         return True
 
-    def _revoke_later(self, number: int, expires_at: float) -> None:
-        while not self._revoke(number, expires_at - monotonic()):
+    def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
+        while closings == self._lifecycle.closings and not self._revoke(number, expires_at, outlasts_close=False):
             sleep(RETRY_SECONDS)
 
     def _renew(self, stopping: Flag) -> None:

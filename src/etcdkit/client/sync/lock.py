@@ -18,7 +18,8 @@ from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import put_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.places import Place, follow_first, read_places
-from etcdkit.client.sync.runtime import Flag, current_caller
+from etcdkit.client.sync.runtime import INTERRUPTS, Flag, current_caller
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.turns import Turns
 from etcdkit.client.sync.waiting import HELD_TEXT, Wait
@@ -51,6 +52,7 @@ class Lock:
         self._is_fresh = True  # `_hold` has not begun; its `lost` may have been handed out already
         self._pid = os.getpid()
         self._turns = Turns()  # taken from before `_hold` begins until after its end
+        self._ticket: object = None  # of that turn
         self._is_locked = False
         self._block_caller: object = None  # the thread or task that is in the block
         self._is_inherited = False  # the parent of this process held it at the fork
@@ -71,8 +73,9 @@ class Lock:
         return self._hold.is_held
 
     def __enter__(self) -> Self:
+        caller = current_caller()
         self._acquire(self._timeout)
-        self._block_caller = current_caller()
+        self._block_caller = caller
         return self
 
     def __exit__(self, *exc_info: object) -> None:
@@ -118,26 +121,35 @@ class Lock:
             self._is_inherited = False  # a forked process leaves the lock to its parent
             return
         self._block_caller = None
+        hold, ticket = self._hold, self._ticket
         try:
-            self._hold._end()
-        finally:
-            self._turns.give()
+            try:
+                hold._end()
+            finally:
+                self._turns.leave(ticket)
+        except INTERRUPTS:
+            self._turns.leave(ticket)
+            hold._end()
+            raise
 
     def _acquire(self, seconds: float | None) -> None:
         self._notice_fork()
         if seconds is None and self._block_caller is current_caller():
             raise RuntimeError("the lock is not reentrant, and the caller is in its block: take it only once")
-        deadline = deadline_after(seconds)
-        if not self._turns.take(seconds):
-            raise TimeoutError(HELD_TEXT)
+        deadline, scope = deadline_after(seconds), Scope(self._client)
+        ticket, hold = object(), None
         try:
+            if not self._turns.take(seconds, ticket):
+                raise TimeoutError(HELD_TEXT)
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False
-            hold._begin(seconds_until(deadline))
+            hold._begin(seconds_until(deadline), scope)
         except BaseException:
-            self._turns.give()
+            self._turns.leave(ticket)
+            if hold is not None:
+                hold._give_up()
             raise
-        self._hold, self._is_locked = hold, True
+        self._hold, self._ticket, self._is_locked = hold, ticket, True
 
     def _new_hold(self) -> Place:
         return Place(self._client, self._name, self._ttl, value=self._value)

@@ -12,7 +12,9 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.core.failure import with_reason
+from etcdkit.client.reentry import RPC_PACKAGE, count_entries
 from etcdkit.client.rpc.caller import Caller, Login
+from etcdkit.client.rpc.pool import Pool
 from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
 
 # The least time for a login: hundreds of clients may log in at once. A longer timeout of the client counts instead.
@@ -38,20 +40,23 @@ class SharedLogin(Login):
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     def renew(self, client: Caller, deadline: float | None) -> None:
+        if count_entries(RPC_PACKAGE) > 1:  # in a signal handler: the shared login may wait for this thread
+            return super().renew(client, deadline)
+        pool = client.pool
         client.connected(deadline)  # if no member can be reached, this says why
         home, own = current_home(), _Attempt()
-        attempt = self._attempts.setdefault(home, own)
-        if attempt is own:
-            try:
-                own.work = Background(partial(self._log_in, home, own), "login")
-            except RuntimeError:  # no thread can start while the interpreter ends
-                del self._attempts[home]
-                return super().renew(client, deadline)
-            except BaseException:  # from a signal handler: no call may wait for a login that has not started
-                self._attempts.pop(home, None)
-                own.is_over.set()
+        try:
+            attempt = self._attempts.setdefault(home, own)
+            if attempt is own:
+                own.work = Background(partial(self._log_in, home, own, pool), "login")
+                own.work.start()
+        except BaseException as failure:  # no call may wait for a login that has not started
+            self._forget(home, own)
+            if not isinstance(failure, RuntimeError):
                 raise
+            return super().renew(client, deadline)  # no thread can start while the interpreter ends
         while not attempt.is_over.wait_for(LOOK_SECONDS):
+            pool.check_open()
             client.connected(deadline)
         if (error := attempt.error) is not None:
             raise with_reason(type(error)(error.text, error.code), error.reason)
@@ -60,15 +65,20 @@ class SharedLogin(Login):
         """End the login that runs."""
         attempt = self._attempts.pop(current_home(), None)
         if attempt is not None and attempt.work is not None:
-            attempt.work.stop()
             attempt.is_over.set()
+            attempt.work.stop()
 
-    def _log_in(self, home: object, attempt: _Attempt, stopping: Flag) -> None:
+    def _log_in(self, home: object, attempt: _Attempt, pool: Pool, stopping: Flag) -> None:
         try:
-            if self.token is None:
-                self._connections.current().authenticate(self._seconds)
+            client = self._connections.current()
+            if self.token is None and not pool.is_over:
+                client.authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error
         finally:
+            self._forget(home, attempt)
+
+    def _forget(self, home: object, attempt: _Attempt) -> None:
+        if self._attempts.get(home) is attempt:
             self._attempts.pop(home, None)
-            attempt.is_over.set()
+        attempt.is_over.set()

@@ -19,6 +19,7 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.sync.cluster import Cluster
 from etcdkit.client.sync.runtime import sync_file
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Alarm, Status
 from etcdkit.pb import rpc_pb2 as rpc
@@ -155,13 +156,14 @@ class Maintenance:
         client.maintenance.move_leader(members[-1].id)
         ```
         """
-        members = Cluster(self._client).members()
-        status = self.status()
+        scope = Scope(self._client)
+        members = Cluster(scope).members()
+        status = Maintenance(scope).status()
         urls = next((member.client_urls for member in members if member.id == status.leader_id), ())
         request = rpc.MoveLeaderRequest(targetID=member_id)
         for endpoint in leader_endpoints(urls[0] if urls else "", len(members)):
             with suppress(NotLeader):
-                self._client.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
+                scope.call(method.MAINTENANCE_MOVE_LEADER, request, endpoint)
                 return
         raise NotLeader
 

@@ -32,7 +32,8 @@ from etcdkit.client.rpc.request import compare, range_request, txn_request, watc
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text, to_bytes, to_number
 from etcdkit.client.sync.pages import read_prefix
-from etcdkit.client.sync.runtime import Background, Flag, resolve
+from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, resolve
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Event, KeyValue
 
@@ -74,10 +75,11 @@ class Mirror(Mapping[str, KeyValue]):
         if iscoroutinefunction(on_change):
             raise TypeError("Client cannot run a coroutine function: give on_change a plain function")
         self._client = client
+        self._scope = Scope(client)
         self._prefix = to_bytes(prefix)
         self._on_change = on_change
         self._in_block = threading.Lock()  # never waited for
-        self._guard = threading.Lock()  # for `_found`, `revision` and `_changed`; never held while waiting
+        self._guard = threading.RLock()  # for `_found`, `revision` and `_changed`; never held while waiting
         self._found: dict[str, KeyValue] = {}
         self._changed = Flag()  # is set and replaced whenever `revision` or `error` changes
         self._following: Background | None = None
@@ -89,16 +91,19 @@ class Mirror(Mapping[str, KeyValue]):
 
     def __enter__(self) -> Mirror:
         if self._following is not None and self._following.home.is_gone:
-            self._guard, self._in_block, self._following = threading.Lock(), threading.Lock(), None
+            self._guard, self._in_block, self._following = threading.RLock(), threading.Lock(), None
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the mirror is in a block already: read it as it is, or make one with client.mirror()")
         try:
-            revision, found = read_prefix(self._client, self._prefix)
+            self._scope = Scope(self._client)
+            revision, found = read_prefix(self._scope, self._prefix)
             with self._guard:
                 self._found, self.revision, self._error = {self._name(kv): kv for kv in found}, revision, None
             self._current_at = monotonic()
             self._start()
         except BaseException:
+            self._close_watch()  # which also ends the background
+            self._following = None
             self._in_block.release()
             raise
         return self
@@ -108,10 +113,13 @@ class Mirror(Mapping[str, KeyValue]):
         following, self._following = self._following, None
         if following is None:
             return
-        if following.home.is_forked:
-            self._guard = threading.Lock()
         try:
+            if following.home.is_forked:
+                self._guard = threading.RLock()
             following.stop(self._close_watch)
+        except INTERRUPTS:
+            following.stop(self._close_watch)
+            raise
         finally:
             self._note(error)
             self._in_block.release()
@@ -204,7 +212,7 @@ class Mirror(Mapping[str, KeyValue]):
                 self._skip_quiet_revisions(min(PROBE_SECONDS, left or PROBE_SECONDS))
                 pause = min(2 * pause, ASK_SECONDS_MAX)
 
-    def _reading(self) -> threading.Lock:
+    def _reading(self) -> threading.RLock:
         """Return the guard, after making sure that there is something to read and that it is followed."""
         if not self.revision:
             raise RuntimeError("the mirror has not begun: read it in the block of client.mirror(prefix)")
@@ -214,7 +222,8 @@ class Mirror(Mapping[str, KeyValue]):
 
     def _follow_here(self) -> None:
         """Go on in a forked process, or in the next event loop. The old one's thread may have held the guard."""
-        self._guard, self._changed = threading.Lock(), Flag()
+        self._guard, self._changed = threading.RLock(), Flag()
+        self._scope = Scope(self._client)
         self._error = Unreachable("the mirror has not yet caught up in this process or event loop")
         caught_up = self._changed
         self._start()
@@ -224,12 +233,12 @@ class Mirror(Mapping[str, KeyValue]):
         """Revisions that changed only other keys never come by the watch. Go on to the newest if nothing differs."""
         with self._guard:
             revision, count = self.revision, len(self._found)
-        first, end = self._client.space.prefix(self._prefix)
+        first, end = self._scope.space.prefix(self._prefix)
         none_written = compare("mod", first, "<", revision + 1)
         none_written.range_end = end
         request = txn_request([none_written], [range_request(first, range_end=end, count_only=True)])
         try:
-            answer = self._client.call(method.KV_TXN_READ, request, timeout=seconds)
+            answer = self._scope.call(method.KV_TXN_READ, request, timeout=seconds)
         except EtcdError:
             return  # the background tells it in `error`
         if answer.succeeded and answer.responses[0].response_range.count == count:
@@ -242,10 +251,11 @@ class Mirror(Mapping[str, KeyValue]):
     def _start(self) -> None:
         self._open_watch()  # at once, so that the end of the client ends it
         self._following = Background(self._follow, f"mirror {self._prefix!r}")
+        self._following.start()
 
     def _open_watch(self) -> Watcher:
-        first, end = self._client.space.prefix(self._prefix)
-        self._watcher = self._client.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
+        first, end = self._scope.space.prefix(self._prefix)
+        self._watcher = self._scope.open_watch(watch_request(first, range_end=end, start_revision=self.revision + 1))
         self._watcher.supervise()
         return self._watcher
 
@@ -258,7 +268,7 @@ class Mirror(Mapping[str, KeyValue]):
         assert watcher is not None
         is_outdated = False
         try:
-            while not (stopping.is_set() or watcher.is_closed):  # by the end of the block, or of the client
+            while not (stopping.is_set() or watcher.is_closed or self._scope.is_closed):
                 try:
                     if is_outdated or self._error is not None:
                         self._read_again(stopping)
@@ -274,7 +284,7 @@ class Mirror(Mapping[str, KeyValue]):
                 except (Compacted, FutureRev, _OtherHistory):
                     is_outdated = True
                 except EtcdError as error:
-                    if not (stopping.is_set() or watcher.is_closed):
+                    if not (stopping.is_set() or watcher.is_closed or self._scope.is_closed):
                         self._note(explain(error))
                         self._page_seconds = min(2 * self._page_seconds, PAGE_SECONDS_MAX)
                         stopping.wait_for(RETRY_SECONDS)
@@ -313,7 +323,7 @@ class Mirror(Mapping[str, KeyValue]):
                 is_connected = False
             elif update.kind is Output.PROGRESS:
                 progress = update.response.header.revision
-            events = map(self._client.space.event, update.response.events)
+            events = map(self._scope.space.event, update.response.events)
             for revision, changes in groupby(events, lambda event: event.kv.mod_revision):
                 self._take(list(changes), revision, stopping)
         return None
@@ -321,8 +331,8 @@ class Mirror(Mapping[str, KeyValue]):
     def _probe(self, watcher: Watcher, is_connected: bool, *, is_overdue: bool) -> int | None:
         """Return the cluster's revision, or None if it has gone back. Raise EtcdError if it does not answer."""
         known = self.revision
-        request = range_request(self._client.space.prefix(self._prefix)[0], count_only=True)
-        newest = (self._client.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
+        request = range_request(self._scope.space.prefix(self._prefix)[0], count_only=True)
+        newest = (self._scope.call(method.KV_RANGE, request, timeout=PROBE_SECONDS)).header.revision
         if newest > known and is_overdue:  # etcd's gRPC proxy does not answer progress requests
             self._skip_quiet_revisions(PROBE_SECONDS)
         elif newest > known and is_connected:
@@ -334,7 +344,7 @@ class Mirror(Mapping[str, KeyValue]):
         """Raise if the cluster has other keys at `revision`, or has not that revision."""
         with self._guard:
             revision, own = self.revision, dict(self._found)
-        _, found = read_prefix(self._client, self._prefix, revision=revision, timeout=self._page_seconds)
+        _, found = read_prefix(self._scope, self._prefix, revision=revision, timeout=self._page_seconds)
         if own != {self._name(kv): kv for kv in found}:
             raise _OtherHistory
         self._page_seconds = CATCH_UP_SECONDS
@@ -342,7 +352,7 @@ class Mirror(Mapping[str, KeyValue]):
     def _read_again(self, stopping: Flag) -> None:
         """Take the present keys, and report the difference as one step."""
         own = self._found  # only this background changes it
-        revision, found = read_prefix(self._client, self._prefix, timeout=self._page_seconds)
+        revision, found = read_prefix(self._scope, self._prefix, timeout=self._page_seconds)
         now = {self._name(kv): kv for kv in found}
         if stopping.is_set():
             return

@@ -77,7 +77,7 @@ class Place(Hold):
         key = self._prefix + b"%x" % self._lease.id
         entry = put_request(key, self._value, lease=self._lease.id)
         request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
-        answer = self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+        answer = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
         revision = answer.header.revision
         if not answer.succeeded:
             revision = answer.responses[0].response_range.kvs[0].create_revision

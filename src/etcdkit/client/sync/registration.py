@@ -13,7 +13,7 @@ from etcdkit.client.rpc.request import compare, put_request, range_request, txn_
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold, attempt_seconds
 from etcdkit.client.sync.lease import RETRY_SECONDS
-from etcdkit.client.sync.runtime import Background, Flag
+from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag
 from etcdkit.client.sync.store import Store
 from etcdkit.client.sync.waiting import Wait
 from etcdkit.client.writes import IDEMPOTENT_TXN
@@ -31,14 +31,14 @@ class RegistrationHold(Hold):
         entry = put_request(key, self._value, lease=self._lease.id)
         request = txn_request([compare("create", key, "=", 0)], [entry], [range_request(key)])
         with suppress(PermissionDenied):  # the condition needs the right to read
-            answer = self._client.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
+            answer = wait.scope.call(IDEMPOTENT_TXN, request, timeout=wait.request_seconds())
             if answer.succeeded:
                 return key, answer.header.revision
             found = answer.responses[0].response_range.kvs[0]
             if found.lease == self._lease.id:  # an earlier attempt of this call has written it
                 return key, found.mod_revision
         # A plain put cannot fail over: a late copy of it would overwrite a newer value.
-        revision = self._client.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
+        revision = wait.scope.put(self._name, self._value, lease=self._lease.id, timeout=wait.request_seconds())
         return key, revision
 
 
@@ -74,22 +74,34 @@ class Registration:
         try:
             self._hold = self._register(None)
             self._keeping = Background(self._keep, f"registration {self._key!r}")
+            self._keeping.start()
         except BaseException:
-            self._in_block.release()
+            self._end()
             raise
         return self
 
     def __exit__(self, *exc_info: object) -> None:
+        if self._keeping is not None:
+            self._end()
+
+    def _end(self) -> None:
         keeping, self._keeping = self._keeping, None
-        if keeping is None:
-            return
         try:
-            keeping.stop(self._wake)
+            self._stop(keeping)
+        except INTERRUPTS:
+            self._stop(keeping)
+            raise
         finally:
-            hold, self._hold = self._hold, None
+            self._hold = None
             self._in_block.release()
-            if hold is not None:
-                hold._end()
+
+    def _stop(self, keeping: Background | None) -> None:
+        try:
+            if keeping is not None:
+                keeping.stop(self._wake)
+        finally:
+            if self._hold is not None:
+                self._hold._end()
 
     def update(self, value: Text, *, timeout: float | None = USE_DEFAULT) -> None:
         """Give the key a new value. It is also the one that is written after a loss, even if this call fails.
@@ -114,7 +126,11 @@ class Registration:
 
     def _register(self, timeout: float | None) -> RegistrationHold:
         hold = RegistrationHold(self._client, self._key, self._value, self._ttl)
-        hold._begin(timeout)
+        try:
+            hold._begin(timeout)
+        except INTERRUPTS:
+            hold._give_up()
+            raise
         return hold
 
     def _keep(self, stopping: Flag) -> None:

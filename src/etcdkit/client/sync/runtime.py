@@ -17,8 +17,9 @@ from typing import Annotated, BinaryIO, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.base.timeouts import system_timeout
+from etcdkit.base.timeouts import WAIT_SECONDS_MAX
 from etcdkit.client.options import Options
+from etcdkit.client.reentry import RPC_PACKAGE, SYNC_PACKAGE, count_entries
 from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.own_watch import OwnWatcher
 from etcdkit.pb import rpc_pb2 as rpc
@@ -27,6 +28,8 @@ from etcdkit.pb import rpc_pb2 as rpc
 STOP_SECONDS: Final = 1.0
 # These come only where the code expects them. Any other exception may come from a signal handler, at any line.
 EXPECTED_ERRORS: Final = (EtcdError, TimeoutError)
+# What a signal handler may raise.
+INTERRUPTS: Final = BaseException
 
 Value = TypeVar("Value")
 # What a user's function returns.
@@ -39,15 +42,17 @@ class _Clients:
 
     def __init__(self) -> None:
         self.pid = os.getpid()
-        self.by_endpoints: dict[tuple[str, ...], RpcClient] = {}
-        self.is_over = False  # another thread has closed them
+        # And by the number of interrupted calls: a signal handler must not use their connections.
+        self.by_endpoints: dict[tuple[tuple[str, ...], int], RpcClient] = {}
+        self.is_over = False  # another thread or a signal handler has closed them
         self._thread = threading.get_ident()
 
     def close(self) -> None:
         """Close the connections, from any thread. A forked process leaves those of its parent alone."""
         if self.pid != os.getpid():
             return
-        if self._thread == threading.get_ident():
+        is_in_call = count_entries(RPC_PACKAGE) > 0 or count_entries(SYNC_PACKAGE) > 1
+        if self._thread == threading.get_ident() and not is_in_call:
             self._close_all()
             return
         self.is_over = True
@@ -58,7 +63,7 @@ class _Clients:
         self._close_all()  # which sends nothing, so a forked process may do it, too
 
     def _close_all(self) -> None:
-        for client in self.by_endpoints.values():
+        for client in list(self.by_endpoints.values()):
             client.close()
 
 
@@ -76,11 +81,15 @@ class Connections:
         """Return the client for this thread, connected with these endpoints or with all."""
         clients: _Clients | None = getattr(self._local, "clients", None)
         if clients is None or clients.is_over or clients.pid != os.getpid():
-            clients = self._local.clients = _Clients()
+            clients = _Clients()
             self._open[id(clients)] = clients
-        client = clients.by_endpoints.get(endpoints)
+            self._local.clients = clients
+        key = endpoints, count_entries(RPC_PACKAGE)
+        client = clients.by_endpoints.get(key)
         if client is None:
-            client = clients.by_endpoints[endpoints] = self._options.connect(RpcClient, endpoints, self.login)
+            client = clients.by_endpoints.setdefault(key, self._options.connect(RpcClient, endpoints, self.login))
+        if clients.is_over:  # just now
+            client.interrupt()
         return client
 
     def watch(self, request: rpc.WatchCreateRequest) -> OwnWatcher:
@@ -98,23 +107,40 @@ class Connections:
 
 
 class Flag(threading.Event):
-    """Is set once, at the latest at `expires_at`."""
+    """Is set once, at the latest at `expires_at`. Unlike an Event, it has no mutex that a signal handler could need."""
 
     def __init__(self) -> None:
         super().__init__()
         # Checked at each look, because background work comes too late if the process was paused.
         self.expires_at = inf
+        self._flag = False  # as in Event, whose `repr` shows it
+        self._waiting: list[threading.Lock] = []
 
     def is_set(self) -> bool:
-        if not super().is_set() and monotonic() >= self.expires_at:
+        if not self._flag and monotonic() >= self.expires_at:
             self.set()
-        return super().is_set()
+        return self._flag
+
+    def set(self) -> None:
+        self._flag = True
+        for waiter in tuple(self._waiting):
+            with suppress(RuntimeError):  # it is released already
+                waiter.release()
+
+    def clear(self) -> None:
+        self._flag = False
 
     def wait(self, timeout: float | None = None) -> bool:
         deadline = inf if timeout is None else monotonic() + timeout
-        while not self.is_set() and monotonic() < deadline:
-            left = min(deadline, self.expires_at) - monotonic()
-            super().wait(system_timeout(left))
+        waiter = threading.Lock()
+        waiter.acquire()
+        self._waiting.append(waiter)
+        try:
+            while not self.is_set() and monotonic() < deadline:
+                left = min(deadline, self.expires_at) - monotonic()
+                waiter.acquire(timeout=min(max(left, 0.0), WAIT_SECONDS_MAX))
+        finally:
+            self._waiting.remove(waiter)
         return self.is_set()
 
     def wait_for(self, seconds: float | None) -> bool:
@@ -159,6 +185,9 @@ class Background:
         self.home = Home()
         self._stopping = Flag()
         self._thread = threading.Thread(target=work, args=(self._stopping,), name=name, daemon=True)
+
+    def start(self) -> None:
+        """Call it after storing the object: if this is interrupted, the thread may run, and `stop` must reach it."""
         self._thread.start()
 
     @property
@@ -172,7 +201,7 @@ class Background:
         self._stopping.set()
         if wake is not None:
             wake()
-        if not self.is_caller:
+        if self._thread.is_alive() and not self.is_caller:
             self._thread.join(seconds)
 
 

@@ -11,7 +11,7 @@ from etcdkit.client.deadlines import wait_seconds
 from etcdkit.client.operations import Condition
 from etcdkit.client.space import Text
 from etcdkit.client.sync.places import Place
-from etcdkit.client.sync.runtime import Flag, current_caller
+from etcdkit.client.sync.runtime import INTERRUPTS, Flag, current_caller
 from etcdkit.client.sync.store import Store
 
 
@@ -50,7 +50,7 @@ class Semaphore:
         self._limit = limit
         self._ttl = ttl
         self._timeout = timeout
-        self._guard = threading.Lock()  # never held while waiting
+        self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._of_blocks: list[Slot] = []
         self._acquired: list[Slot] = []
 
@@ -67,9 +67,7 @@ class Semaphore:
     def __enter__(self) -> Slot:
         if self._timeout is None and len(_own(self._of_blocks)) >= self._limit:
             raise RuntimeError("the caller is in the blocks of all slots of the semaphore: leave one first")
-        slot = self._take(self._of_blocks, self._timeout)
-        slot._frame = sys._getframe(1)
-        return slot
+        return self._take(self._of_blocks, self._timeout, sys._getframe(1))
 
     def __exit__(self, *exc_info: object) -> None:
         # Only the frame tells which block ends: those of generators end in any order, and in any thread.
@@ -106,20 +104,38 @@ class Semaphore:
             raise RuntimeError("the caller has no slot of the semaphore: use it in its block, or after acquire()")
         return max(own, key=lambda slot: slot.revision)
 
-    def _take(self, slots: list[Slot], seconds: float | None) -> Slot:
+    def _take(self, slots: list[Slot], seconds: float | None, frame: object = None) -> Slot:
         slot = Slot(self._client, self._name, self._limit, self._ttl, seconds)
-        slot._begin(slot._wait_seconds)
-        with self._guard:
-            slots.append(slot)
+        try:
+            slot._begin(slot._wait_seconds)
+            slot._frame = frame
+            with self._guard:
+                slots.append(slot)
+        except BaseException:
+            self._forget(slots, slot)
+            slot._give_up()
+            raise
         return slot
 
     def _give(self, slots: list[Slot], frame: object = None) -> None:
         """End the newest slot of that frame, or else of the caller; if another thread or task took it, the oldest."""
+        slot = None
+        try:
+            with self._guard:
+                if not slots:
+                    raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
+                of_frame = [each for each in slots if frame is not None and each._frame is frame]
+                slot = next(reversed(of_frame or _own(slots)), slots[0])
+                self._forget(slots, slot)
+            slot._end()
+        except INTERRUPTS:
+            if slot is not None:
+                self._forget(slots, slot)
+                slot._end()
+            raise
+
+    def _forget(self, slots: list[Slot], slot: Slot) -> None:
+        slot._frame = None
         with self._guard:
-            if not slots:
-                raise RuntimeError("no slot is acquired: call release() once for each acquire() that succeeded")
-            of_frame = [slot for slot in slots if frame is not None and slot._frame is frame]
-            slot = next(reversed(of_frame or _own(slots)), slots[0])
-            slots.remove(slot)
-            slot._frame = None
-        slot._end()
+            if slot in slots:
+                slots.remove(slot)

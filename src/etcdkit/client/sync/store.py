@@ -13,13 +13,14 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Space, Text
+from etcdkit.client.sync.lifecycle import Lifecycle
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
 
 class Store(Protocol):
     options: Options
     space: Space
-    _closings: int
+    _lifecycle: Lifecycle
     _led_queues: deque[bytes]
 
     @property

@@ -23,6 +23,7 @@ from etcdkit.client.rpc.request import txn_request
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.sync.lease import Lease
 from etcdkit.client.sync.runtime import sleep
+from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.store import Store
 from etcdkit.client.values import Event
 from etcdkit.pb import rpc_pb2 as rpc
@@ -41,11 +42,10 @@ class Wait:
     def __init__(
         self, client: Store, timeout: float | None = None, lease: Lease | None = None, text: str = HELD_TEXT
     ) -> None:
-        self._client = client
+        self.scope = Scope(client)
         self._lease = lease
         self._text = text
         self._deadline = inf if timeout is None else monotonic() + timeout
-        self._closings = client._closings
         self._has_waited = False
         self._watch: Watcher | None = None
         self._events: deque[Event] = deque()
@@ -53,7 +53,7 @@ class Wait:
     def request_seconds(self, least: float = REQUEST_SECONDS_MIN) -> float | None:
         """Return the timeout of a request that begins now."""
         end = min(self._deadline, inf if self._lease is None else self._lease.lost.expires_at)
-        seconds = min(max(end - monotonic(), least), self._client.options.timeout or inf)
+        seconds = min(max(end - monotonic(), least), self.scope.options.timeout or inf)
         return None if seconds == inf else seconds
 
     def read(self, *requests: rpc.RangeRequest) -> tuple[rpc.ResponseHeader, list[rpc.RangeResponse]]:
@@ -61,10 +61,10 @@ class Wait:
         while True:
             seconds = self.request_seconds(LOOK_SECONDS if self._has_waited else REQUEST_SECONDS_MIN)
             try:
-                answer = self._client.call(method.KV_TXN_READ, txn_request([], requests), timeout=seconds)
+                answer = self.scope.call(method.KV_TXN_READ, txn_request([], requests), timeout=seconds)
                 return answer.header, [response.response_range for response in answer.responses]
             except EtcdError as error:
-                if not self._has_waited:
+                if not (self._has_waited or self.scope.is_closed):
                     raise
                 self._outlast(error)
 
@@ -73,7 +73,7 @@ class Wait:
         self.close()
         self._check()
         request.start_revision = after.revision + 1
-        self._watch = self._client.open_watch(request)
+        self._watch = self.scope.open_watch(request)
         self._watch.supervise(after)
         self._events.clear()
         self._has_waited = True
@@ -96,7 +96,7 @@ class Wait:
                     continue
                 if update.kind in (Output.DISCONNECTED, Output.ENDED):  # the next read tells why there is no member
                     raise update.error or Closed
-                self._events.extend(map(self._client.space.event, update.response.events))
+                self._events.extend(map(self.scope.space.event, update.response.events))
         except Compacted:
             pass
         except EtcdError as error:
@@ -110,14 +110,14 @@ class Wait:
             watch.close()
 
     def _outlast(self, error: EtcdError) -> None:
-        if not is_transient(error):
+        if not (is_transient(error) or self.scope.is_closed):
             raise error
         self._check(f"the cluster does not answer: {error}")
         sleep(RETRY_SECONDS)
 
     def _check(self, cause: str = "") -> None:
         """Raise if the wait is over."""
-        if self._client._closings != self._closings:
+        if self.scope.is_closed:
             raise Closed
         if self._lease is not None and self._lease.lost.is_set():
             raise LeaseLost

@@ -37,25 +37,24 @@ def start_lookup(job: partial[Any], report: Callable[[Any], None], *, may_block:
     """Run `job` on a thread, or join an equal job that is running. That thread reports the result, or the exception."""
     import threading  # etcdctl with an IP address starts without it
 
-    def finish(outcome: object) -> None:
+    # All of it is on the new thread, where no signal handler can leave a job registered that never runs.
+    def run() -> None:
+        key = os.getpid(), job.func, job.args
+        with _lock:
+            if key in _waiting:
+                _waiting[key].append(report)
+                return
+            _waiting[key] = [report]
+        try:
+            outcome = job()
+        except Exception as error:
+            outcome = error
         with _lock:
             reports = _waiting.pop(key)
         for each in reports:
             each(outcome)
 
-    def run() -> None:
-        try:
-            outcome = job()
-        except Exception as error:
-            outcome = error
-        finish(outcome)
-
-    key = os.getpid(), job.func, job.args
-    with _lock:
-        is_running = key in _waiting
-        _waiting.setdefault(key, []).append(report)
     try:
-        if not is_running:
-            threading.Thread(target=run, name="name look-up", daemon=True).start()
+        threading.Thread(target=run, name="name look-up", daemon=True).start()
     except RuntimeError as error:  # no thread can start, for example in an `atexit` function
-        run() if may_block else finish(OSError(f"lookup: {error}"))
+        run() if may_block else report(OSError(f"lookup: {error}"))

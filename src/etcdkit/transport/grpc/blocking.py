@@ -25,6 +25,7 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
@@ -34,6 +35,7 @@ from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
 from etcdkit.transport.grpc import client_call, dial
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
+from etcdkit.transport.grpc.keepalive import HEALTH_PATH
 from etcdkit.transport.grpc.race import Attempt, Race, Steps
 from etcdkit.transport.http2.client import Http2Session, Http2Stream, load_implementation
 
@@ -292,6 +294,8 @@ class BlockingChannel:
     def check_alive(self, seconds: float) -> None:
         """Ping the server, if connected; close the connection if nothing comes back in time."""
         if self._session is not None:
+            with suppress(ConnectionError):  # it takes no new calls
+                self._session.request(HEALTH_PATH, (), BlockingStream(self), b"", monotonic() + seconds)
             self._session.ping()
             try:
                 self.wait_input(monotonic() + seconds)

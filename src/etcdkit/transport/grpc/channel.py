@@ -20,6 +20,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
@@ -28,7 +29,7 @@ from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.transport.grpc import client_call
 from etcdkit.transport.grpc.aio_race import AsyncRace
 from etcdkit.transport.grpc.client_call import Address, ClientHooks, Metadata
-from etcdkit.transport.grpc.keepalive import drop_silent
+from etcdkit.transport.grpc.keepalive import HEALTH_PATH, drop_silent, ping_now
 from etcdkit.transport.host_names import find_addresses
 from etcdkit.transport.http2.client import Http2Endpoint, Http2Session, Http2Stream, load_implementation
 
@@ -240,6 +241,7 @@ class Channel:
         self._session: Http2Session | None = None
         self.waking: dict[ClientCall, float] = {}  # calls that wait until a certain time
         self._has_wake_timer = False
+        self._checks: dict[tuple[Http2Session, float], Http2Stream | None] = {}  # of `check_alive`, with its call
 
     @property
     def is_connected(self) -> bool:
@@ -293,9 +295,22 @@ class Channel:
 
     def check_alive(self, seconds: float) -> None:
         """Ping the server, if connected; close the connection if nothing comes back in time."""
-        if self._endpoint is not None and self._endpoint.sessions():
-            drop_silent(self._endpoint, seconds)
-            asyncio.get_running_loop().call_later(seconds + 0.01, drop_silent, self._endpoint, seconds)
+        session = self._session
+        if session is None or not session.alive or (session, seconds) in self._checks:
+            return
+        health = None
+        with suppress(ConnectionError):  # it takes no new calls
+            health = session.request(HEALTH_PATH, (), ClientCall(self), b"", monotonic() + seconds)
+        self._checks[session, seconds] = health
+        ping_now(session.endpoint)
+        session.flush()
+        # Two timers: if the loop was blocked, it reads the answer between them.
+        loop = asyncio.get_running_loop()
+        loop.call_later(seconds, lambda: loop.call_later(WAKE_SECONDS, self._end_check, session, seconds))
+
+    def _end_check(self, session: Http2Session, seconds: float) -> None:
+        del self._checks[session, seconds]
+        drop_silent(session.endpoint, seconds)
 
     def close(self) -> None:
         """Close the connection; calls in flight fail with UNAVAILABLE."""
@@ -309,6 +324,10 @@ class Channel:
 
     def drop_if_idle(self) -> None:
         """Drop the connection unless calls are open. It needs no answer, for which a loop that ends has no time."""
+        for (session, _), health in self._checks.items():
+            if health is not None:
+                health.reset()
+                session.flush()
         if self._session is not None and not self._session.open_streams:
             self._session.abort("the event loop ends")
 

@@ -5,7 +5,8 @@
 Rules
   * Connections are pinged only while calls are open (unless `without_calls`), and not more often than every 10 s: etcd
     closes connections that are pinged more often than `--grpc-keepalive-min-time` (5 s), or while idle.
-  * If a server finds the pings too frequent nevertheless, the time between them doubles.
+  * A ping outside that schedule goes with a health check, because each response resets the server's count of pings.
+  * If a server finds the pings too frequent nevertheless, the time between them doubles for a while.
 
 Upstream: grpc-go, keepalive.ClientParameters.
 """
@@ -25,17 +26,24 @@ TIMEOUT_SECONDS_DEFAULT: Final = 20.0
 CHECK_SECONDS: Final = 1.0
 # Http2Session.last_error after GOAWAY(ENHANCE_YOUR_CALM).
 TOO_MANY_PINGS: Final = "GOAWAY 11"
+# The longer time ends after so many of its intervals: the complaint may have come from one member, or for other frames.
+BACKOFF_INTERVALS: Final = 30
+# Many connections may get a complaint at once. This is enough for gRPC's default of five minutes between pings.
+BACKOFF_FACTOR_MAX: Final = 32
+HEALTH_PATH: Final = b"/grpc.health.v1.Health/Check"
 
 
 class Keepalive:
     """The settings of all connections of one client."""
 
-    __slots__ = ("seconds", "timeout_seconds", "_without_calls")
+    __slots__ = ("seconds", "timeout_seconds", "_without_calls", "_usual_seconds", "_backoff_until")
 
     def __init__(self, seconds: float, timeout_seconds: float = 0.0, *, without_calls: bool = False) -> None:
         self.seconds = max(seconds, PING_SECONDS_MIN)
         self.timeout_seconds = timeout_seconds if timeout_seconds > 0 else TIMEOUT_SECONDS_DEFAULT
         self._without_calls = without_calls
+        self._usual_seconds = self.seconds
+        self._backoff_until = inf
 
     @property
     def check_seconds(self) -> float:
@@ -44,6 +52,8 @@ class Keepalive:
 
     def check(self, endpoint: Http2Endpoint) -> None:
         """Ping silent connections; drop those that did not answer. The caller has read what has arrived."""
+        if monotonic() >= self._backoff_until:
+            self.seconds, self._backoff_until = self._usual_seconds, inf
         if not self._without_calls and not any(session.open_streams for session in endpoint.sessions()):
             return
         _sweep(endpoint, self.seconds, self.timeout_seconds)
@@ -51,12 +61,19 @@ class Keepalive:
     def note_lost(self, session: Http2Session) -> None:
         """Ping less often if that is why the server has closed the connection."""
         if session.last_error == TOO_MANY_PINGS:
-            self.seconds *= 2
+            self.seconds = min(2 * self.seconds, BACKOFF_FACTOR_MAX * self._usual_seconds)
+            self._backoff_until = monotonic() + BACKOFF_INTERVALS * self.seconds
+
+
+def ping_now(endpoint: Http2Endpoint) -> None:
+    """Ping all connections that do not wait for the answer to a ping already."""
+    _sweep(endpoint, inf, inf)  # notes the answers so far
+    _sweep(endpoint, -inf, inf)
 
 
 def drop_silent(endpoint: Http2Endpoint, seconds: float) -> None:
-    """Ping all connections; drop those that did not answer a ping in that time. Call it twice."""
-    _sweep(endpoint, 1e-9, seconds)
+    """Drop the connections that have not answered a ping in that time."""
+    _sweep(endpoint, inf, seconds)
 
 
 def _sweep(endpoint: Http2Endpoint, ping_seconds: float, timeout_seconds: float) -> None:

@@ -28,7 +28,7 @@ from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.transport.grpc import GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.listener import Listener
 from etcdkit.transport.mux import Mux
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, until
 from tests.unit.transport import wire
 from tests.unit.transport.grpc.silent_server import silent_server
 
@@ -265,6 +265,51 @@ def test_the_ping_after_a_timeout_does_not_delay_the_next_call(monkeypatch):
             with pytest.raises(EtcdError, match="deadline exceeded"):
                 client.kv.put(b"a", timeout=0.1)
     assert time.monotonic() - began_at < PATIENCE_SECONDS
+
+
+@pytest.mark.parametrize("ending", ["timeout", "cancellation"])
+def test_calls_without_an_answer_do_not_cause_too_many_pings(member, monkeypatch, http2, ending):
+    async def scenario():
+        async with AsyncRpcClient([member(None, *[SILENCE] * 99).address], command_timeout=PATIENCE_SECONDS) as client:
+            await put(client)
+            channel = client.pool.find_ready(0).channel
+            session = await channel.connect()
+            for _ in range(8):
+                await give_up(client, ending)
+                assert channel._checks
+                await until(lambda: not channel._checks and not session.open_streams)
+            assert session.alive and session.last_error is None
+
+    monkeypatch.setattr("etcdkit.transport.grpc.channel.drop_silent", lambda *_: None)  # the machine may be slow
+    for name in ("ANSWER_SECONDS", "CANCELLED_ANSWER_SECONDS"):
+        monkeypatch.setattr(f"etcdkit.client.rpc.aio_pool.{name}", 0.05)
+    asyncio.run(scenario())
+
+
+async def give_up(client, ending):
+    with pytest.raises((EtcdError, TimeoutError)):
+        async with asyncio.timeout(0.05 if ending == "cancellation" else None):
+            await client.kv.put(b"a", timeout=0.05 if ending == "timeout" else None)
+
+
+@pytest.mark.usefixtures("in_order")
+@pytest.mark.parametrize("ending", ["timeout", "cancellation"])
+def test_a_hung_member_is_left_however_the_call_ends(member, monkeypatch, http2, ending):
+    async def scenario(hung):
+        async with AsyncRpcClient([hung, well.address], command_timeout=PATIENCE_SECONDS) as client:
+            connection = await client.pool.dial(0, None)
+            await give_up(client, ending)
+            for _ in range(4):
+                await put(client)
+            await until(lambda: not connection.channel.is_connected)
+
+    well = member()
+    monkeypatch.setattr("etcdkit.client.rpc.rotation.AVOID_SECONDS_FIRST", PATIENCE_SECONDS)
+    for name in ("ANSWER_SECONDS", "CANCELLED_ANSWER_SECONDS"):
+        monkeypatch.setattr(f"etcdkit.client.rpc.aio_pool.{name}", 0.05)
+    with silent_server(wire.frame(wire.SETTINGS, 0, 0, b"")) as hung:
+        asyncio.run(scenario(hung))
+    assert well.requests == 4
 
 
 def without_leader(call):

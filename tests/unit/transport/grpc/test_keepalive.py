@@ -11,7 +11,7 @@ from etcdkit.transport.grpc import keepalive
 from etcdkit.transport.grpc.blocking import BlockingChannel
 from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.grpc.keepalive import Keepalive, make_keepalive
-from tests.patience import PATIENCE_SECONDS
+from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.unit.transport.grpc.silent_server import SETTINGS, silent_server
 from tests.unit.transport.pair import Pair, Recorder
 
@@ -64,6 +64,21 @@ def test_a_server_that_complains_is_pinged_half_as_often(hasty: Keepalive) -> No
         pair.exchange()
     hasty.note_lost(pair.client)
     assert hasty.seconds == 2 * MOMENT_SECONDS
+    for _ in range(100):  # as many connections
+        hasty.note_lost(pair.client)
+    assert hasty.seconds == 32 * MOMENT_SECONDS
+    wait_until(lambda: hasty.check(pair.client_endpoint) or hasty.seconds == MOMENT_SECONDS, "the back-off has ended")
+
+
+@pytest.mark.usefixtures("http2")
+def test_only_an_unanswered_extra_ping_drops_the_connection():
+    pair = Pair(stream=Recorder().opened)
+    for is_answered in (True, True, False):
+        keepalive.ping_now(pair.client_endpoint)
+        if is_answered:
+            pair.exchange()
+        keepalive.drop_silent(pair.client_endpoint, MOMENT_SECONDS)
+        assert pair.client.alive == is_answered
 
 
 @pytest.mark.usefixtures("http2")

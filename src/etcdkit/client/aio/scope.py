@@ -1,0 +1,63 @@
+"""The client as one operation sees it: after the next `close`, it stays closed. See `lifecycle`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from google.protobuf.message import Message
+
+from etcdkit.base.errors import CANCELED
+from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve
+from etcdkit.client.aio.store import AsyncStore
+from etcdkit.client.core.failure import CLOSED_REASON
+from etcdkit.client.errors import NotSent
+from etcdkit.client.rpc.aio import AsyncRpcClient
+from etcdkit.client.rpc.aio_watch import AsyncWatcher
+from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.space import Text
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
+
+
+class AsyncScope:
+    """An `AsyncStore`. Requests go through the client's own methods, which a program may have wrapped."""
+
+    def __init__(self, client: AsyncStore) -> None:
+        self._closings: int = client._closings if isinstance(client, AsyncScope) else client._lifecycle.closings
+        self._client = client
+        self._lifecycle = client._lifecycle
+        self._led_queues = client._led_queues
+        self.options = client.options
+        self.space = client.space
+
+    @property
+    def is_closed(self) -> bool:
+        return self._lifecycle.closings != self._closings
+
+    @property
+    def rpc(self) -> AsyncRpcClient:
+        return self._client.rpc
+
+    async def call(
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+    ) -> Answer:
+        endpoints = (endpoint,) if endpoint else ()
+        return await self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
+
+    async def put(self, key: Text, value: Text, *, lease: int = 0, timeout: float | None = USE_DEFAULT) -> int:
+        return await self._send(lambda: self._client.put(key, value, lease=lease, timeout=timeout))
+
+    def open_watch(self, request: WatchCreateRequest) -> AsyncWatcher:
+        watcher = self._client.open_watch(request)
+        if self.is_closed:
+            watcher.close()
+        return watcher
+
+    async def _send(self, request: Callable[[], AsyncOutcome[Value]]) -> Value:
+        try:
+            # If another thread closes the client right after the check, it waits for this request.
+            self._lifecycle.note_unsettled(request)
+            if self.is_closed:
+                raise NotSent(CLOSED_REASON, CANCELED)
+            return await resolve(request())
+        finally:
+            self._lifecycle.unsettled.pop(request, None)

@@ -1,0 +1,64 @@
+# Generated from client/aio/scope.py by tools/generate_sync_client.py. Do not edit.
+"""The client as one operation sees it: after the next `close`, it stays closed. See `lifecycle`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from google.protobuf.message import Message
+
+from etcdkit.base.errors import CANCELED
+from etcdkit.client.core.failure import CLOSED_REASON
+from etcdkit.client.errors import NotSent
+from etcdkit.client.rpc.client import RpcClient
+from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
+from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.space import Text
+from etcdkit.client.sync.runtime import Outcome, Value, resolve
+from etcdkit.client.sync.store import Store
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
+
+
+class Scope:
+    """An `Store`. Requests go through the client's own methods, which a program may have wrapped."""
+
+    def __init__(self, client: Store) -> None:
+        self._closings: int = client._closings if isinstance(client, Scope) else client._lifecycle.closings
+        self._client = client
+        self._lifecycle = client._lifecycle
+        self._led_queues = client._led_queues
+        self.options = client.options
+        self.space = client.space
+
+    @property
+    def is_closed(self) -> bool:
+        return self._lifecycle.closings != self._closings
+
+    @property
+    def rpc(self) -> RpcClient:
+        return self._client.rpc
+
+    def call(
+        self, target: Method[Answer], request: Message, endpoint: str = "", *, timeout: float | None = USE_DEFAULT
+    ) -> Answer:
+        endpoints = (endpoint,) if endpoint else ()
+        return self._send(lambda: self._client.call(target, request, *endpoints, timeout=timeout))
+
+    def put(self, key: Text, value: Text, *, lease: int = 0, timeout: float | None = USE_DEFAULT) -> int:
+        return self._send(lambda: self._client.put(key, value, lease=lease, timeout=timeout))
+
+    def open_watch(self, request: WatchCreateRequest) -> Watcher:
+        watcher = self._client.open_watch(request)
+        if self.is_closed:
+            watcher.close()
+        return watcher
+
+    def _send(self, request: Callable[[], Outcome[Value]]) -> Value:
+        try:
+            # If another thread closes the client right after the check, it waits for this request.
+            self._lifecycle.note_unsettled(request)
+            if self.is_closed:
+                raise NotSent(CLOSED_REASON, CANCELED)
+            return resolve(request())
+        finally:
+            self._lifecycle.unsettled.pop(request, None)
