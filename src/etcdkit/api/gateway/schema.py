@@ -11,6 +11,8 @@ from typing import Final
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
+from etcdkit.pb.fields import is_repeated
+
 BOOL, INT64, UINT64, UINT32, ENUM, TEXT, BYTES, MESSAGE = range(8)
 
 _KINDS: Final = {
@@ -49,7 +51,7 @@ class MessageField:
         self.json_name: str = field.json_name
         self.number: int = field.number
         self.kind: int = _kind_of(field)
-        self.is_repeated: bool = bool(field.is_repeated)
+        self.is_repeated: bool = is_repeated(field)
         self.oneof: str = field.containing_oneof.name if field.containing_oneof is not None else ""
         self.enum_name = ""
         self.names: dict[int, str] = {}

@@ -15,6 +15,7 @@ from typing import Any, Final
 from google.protobuf.message import Message
 
 from etcdkit.pb import raft_internal_pb2
+from etcdkit.pb.fields import is_repeated
 from etcdkit.pb.rpc_pb2 import TxnRequest
 from etcdkit.state.mvcc import txn_plan
 from etcdkit.state.mvcc.txn_plan import Op, TxnPlan, read_nested, read_request
@@ -104,7 +105,7 @@ def _fields(message: Message) -> Iterator[str]:
         if field.name in _SIZED:
             if value:
                 yield f"{field.name}_size:{len(value)} "
-        elif field.is_repeated:
+        elif is_repeated(field):
             yield from (_field(field, item) for item in value)
         else:
             yield _field(field, value)

@@ -18,6 +18,7 @@ from google.protobuf.message import Message
 from etcdkit.base.duration import format_nanoseconds
 from etcdkit.base.go_text import json_string
 from etcdkit.cli.common.printer.base import EndpointHash, EndpointHealth, EndpointStatus, Printer, SnapshotStatus
+from etcdkit.pb.fields import is_repeated
 
 if TYPE_CHECKING:
     from etcdkit.pb import rpc_pb2 as rpc
@@ -44,7 +45,7 @@ def _members(message: Message, hidden: Sequence[str] = (), hex_ids: bool = False
         value = getattr(message, field.name)
         if name == "ResponseOp":
             yield f'"Response":{{"{field.name}":{_operation_answer(message, field.name)}}}'
-        elif field.is_repeated:
+        elif is_repeated(field):
             items = (_text(item) if name in _TEXTS else _value(item, hex_ids) for item in value)
             yield f'"{field.name}":[{",".join(items)}]'
         elif hex_ids and field.name in _IDS:
@@ -54,7 +55,7 @@ def _members(message: Message, hidden: Sequence[str] = (), hex_ids: bool = False
 
 
 def _is_set(message: Message, field: Any) -> bool:
-    if field.is_repeated:
+    if is_repeated(field):
         return bool(getattr(message, field.name))
     if field.message_type is not None or field.containing_oneof is not None:
         return message.HasField(field.name)
