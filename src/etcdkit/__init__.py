@@ -15,6 +15,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from etcdkit.base.errors import AuthError as AuthError
     from etcdkit.base.errors import AuthFailed as AuthFailed
     from etcdkit.base.errors import AuthNotEnabled as AuthNotEnabled
     from etcdkit.base.errors import AuthOldRevision as AuthOldRevision
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from etcdkit.base.errors import InvalidAuthToken as InvalidAuthToken
     from etcdkit.base.errors import InvalidClientAPIVersion as InvalidClientAPIVersion
     from etcdkit.base.errors import InvalidDowngradeTargetVersion as InvalidDowngradeTargetVersion
+    from etcdkit.base.errors import InvalidRequest as InvalidRequest
     from etcdkit.base.errors import InvalidSortOption as InvalidSortOption
     from etcdkit.base.errors import KeyNotFound as KeyNotFound
     from etcdkit.base.errors import LeaderChanged as LeaderChanged
@@ -57,6 +59,7 @@ if TYPE_CHECKING:
     from etcdkit.base.errors import PermissionDenied as PermissionDenied
     from etcdkit.base.errors import PermissionNotGiven as PermissionNotGiven
     from etcdkit.base.errors import PermissionNotGranted as PermissionNotGranted
+    from etcdkit.base.errors import PossiblyApplied as PossiblyApplied
     from etcdkit.base.errors import RequestTooLarge as RequestTooLarge
     from etcdkit.base.errors import RequestTooManyRequests as RequestTooManyRequests
     from etcdkit.base.errors import RoleAlreadyExist as RoleAlreadyExist
@@ -97,6 +100,8 @@ if TYPE_CHECKING:
     from etcdkit.client.aio.stm import AsyncStm as AsyncStm
     from etcdkit.client.aio.txn import AsyncTxn as AsyncTxn
     from etcdkit.client.aio.watch import AsyncWatch as AsyncWatch
+    from etcdkit.client.core.failure import explain as explain
+    from etcdkit.client.core.failure import is_transient as is_transient
     from etcdkit.client.errors import Closed as Closed
     from etcdkit.client.errors import Conflict as Conflict
     from etcdkit.client.errors import LeaseLost as LeaseLost
@@ -152,6 +157,7 @@ if TYPE_CHECKING:
 # Loaded at first use, so that `import etcdkit` costs nothing: module, and names in it.
 _NAMES = {
     "base.errors": """
+        AuthError InvalidRequest PossiblyApplied
         AuthFailed AuthNotEnabled AuthOldRevision BadLeaderTransferee Canceled ClusterIDMismatch
         ClusterVersionUnavailable Compacted Corrupt DeadlineExceeded DowngradeInProcess DuplicateKey EmptyKey
         EtcdError FutureRev InvalidAuthMgmt InvalidAuthToken InvalidClientAPIVersion InvalidDowngradeTargetVersion
@@ -177,6 +183,7 @@ _NAMES = {
     "client.aio.stm": "AsyncStm",
     "client.aio.txn": "AsyncTxn",
     "client.aio.watch": "AsyncWatch",
+    "client.core.failure": "explain is_transient",
     "client.errors": "Closed Conflict LeaseLost NotSent OutcomeUnknown Restored Unreachable",
     "client.operations": "Condition Field Operation TxnResult create delete exists get missing mod put value version",
     "client.rpc.errors": "InvalidEndpoint",

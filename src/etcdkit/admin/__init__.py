@@ -17,6 +17,11 @@ if TYPE_CHECKING:
     from etcdkit.admin.backup.saver import BackupSettings as BackupSettings
     from etcdkit.admin.doctor.diagnosis import diagnose as diagnose
     from etcdkit.admin.errors import AdminError as AdminError
+    from etcdkit.admin.errors import ClusterRefused as ClusterRefused
+    from etcdkit.admin.errors import DownloadError as DownloadError
+    from etcdkit.admin.errors import FileError as FileError
+    from etcdkit.admin.errors import InvalidDatabase as InvalidDatabase
+    from etcdkit.admin.errors import InvalidSetting as InvalidSetting
     from etcdkit.admin.point_in_time import PointInTime as PointInTime
     from etcdkit.admin.restoration import RestoreReport as RestoreReport
     from etcdkit.admin.restoration import RestoreSettings as RestoreSettings
@@ -29,6 +34,11 @@ _MODULES = {
     "AdminError": "errors",
     "AdminLog": "access",
     "BackupSettings": "backup.saver",
+    "ClusterRefused": "errors",
+    "DownloadError": "errors",
+    "FileError": "errors",
+    "InvalidDatabase": "errors",
+    "InvalidSetting": "errors",
     "PointInTime": "point_in_time",
     "RestoreReport": "restoration",
     "RestoreSettings": "restoration",
@@ -40,6 +50,7 @@ _MODULES = {
     "usage": "store_usage",
     "verify_archive": "archive.verify",
 }
+__all__ = list(_MODULES)
 
 
 def __dir__() -> list[str]:

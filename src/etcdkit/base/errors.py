@@ -11,6 +11,7 @@ Source: api/v3rpc/rpctypes/error.go.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 OK: Final = 0
@@ -76,8 +77,28 @@ class EtcdError(Exception):
     def __hash__(self) -> int:
         return hash((self.code, self.text))
 
-    def __reduce__(self) -> tuple[type[EtcdError], tuple[str, int]]:
-        return (type(self), (self.text, self.code))
+    def __reduce__(self) -> tuple[type[EtcdError], tuple[str, int], dict[str, object]]:
+        return type(self), (self.text, self.code), vars(self)
+
+
+class PossiblyApplied(EtcdError):
+    """If the request was a write, it may have been applied, or may still be. Repeat it only if it is idempotent."""
+
+
+class AuthError(EtcdError):
+    """The cluster refuses the caller: the login or the token is not valid, or a permission is missing."""
+
+
+class InvalidRequest(EtcdError):
+    """The request is malformed or exceeds a limit. It was not applied, and would be refused again."""
+
+
+def classes_with_text(base: type[EtcdError] = EtcdError) -> Iterator[type[EtcdError]]:
+    """Yield all loaded subclasses that have a text of their own."""
+    for kind in base.__subclasses__():
+        if kind.text != base.text:
+            yield kind
+        yield from classes_with_text(kind)
 
 
 def unexpected(error: Exception) -> EtcdError:
@@ -85,7 +106,7 @@ def unexpected(error: Exception) -> EtcdError:
     return EtcdError(f"{type(error).__name__}: {error}", INTERNAL)
 
 
-class EmptyKey(EtcdError):
+class EmptyKey(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: key is not provided"
 
@@ -95,32 +116,32 @@ class KeyNotFound(EtcdError):
     text = "etcdserver: key not found"
 
 
-class ValueProvided(EtcdError):
+class ValueProvided(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: value is provided"
 
 
-class LeaseProvided(EtcdError):
+class LeaseProvided(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: lease is provided"
 
 
-class TooManyOps(EtcdError):
+class TooManyOps(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: too many operations in txn request"
 
 
-class DuplicateKey(EtcdError):
+class DuplicateKey(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: duplicate key given in txn request"
 
 
-class InvalidClientAPIVersion(EtcdError):
+class InvalidClientAPIVersion(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid client api version"
 
 
-class InvalidSortOption(EtcdError):
+class InvalidSortOption(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid sort option"
 
@@ -151,7 +172,7 @@ class LeaseExist(EtcdError):
     text = "etcdserver: lease already exists"
 
 
-class LeaseTTLTooLarge(EtcdError):
+class LeaseTTLTooLarge(InvalidRequest):
     code = OUT_OF_RANGE
     text = "etcdserver: too large lease TTL"
 
@@ -177,7 +198,7 @@ class MemberNotEnoughStarted(EtcdError):
     text = "etcdserver: re-configuration failed due to not enough started members"
 
 
-class MemberBadURLs(EtcdError):
+class MemberBadURLs(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: given member URLs are invalid"
 
@@ -202,7 +223,7 @@ class TooManyLearners(EtcdError):
     text = "etcdserver: too many learner members in cluster"
 
 
-class RequestTooLarge(EtcdError):
+class RequestTooLarge(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: request is too large"
 
@@ -228,7 +249,7 @@ class UserAlreadyExist(EtcdError):
     text = "etcdserver: user name already exists"
 
 
-class UserEmpty(EtcdError):
+class UserEmpty(AuthError):
     code = INVALID_ARGUMENT
     text = "etcdserver: user name is empty"
 
@@ -248,22 +269,22 @@ class RoleNotFound(EtcdError):
     text = "etcdserver: role name not found"
 
 
-class RoleEmpty(EtcdError):
+class RoleEmpty(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: role name is empty"
 
 
-class AuthFailed(EtcdError):
+class AuthFailed(AuthError):
     code = INVALID_ARGUMENT
     text = "etcdserver: authentication failed, invalid user ID or password"
 
 
-class PermissionNotGiven(EtcdError):
+class PermissionNotGiven(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: permission not given"
 
 
-class PermissionDenied(EtcdError):
+class PermissionDenied(AuthError):
     code = PERMISSION_DENIED
     text = "etcdserver: permission denied"
 
@@ -283,17 +304,17 @@ class AuthNotEnabled(EtcdError):
     text = "etcdserver: authentication is not enabled"
 
 
-class InvalidAuthToken(EtcdError):
+class InvalidAuthToken(AuthError):
     code = UNAUTHENTICATED
     text = "etcdserver: invalid auth token"
 
 
-class InvalidAuthMgmt(EtcdError):
+class InvalidAuthMgmt(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid auth management"
 
 
-class AuthOldRevision(EtcdError):
+class AuthOldRevision(AuthError):
     code = INVALID_ARGUMENT
     text = "etcdserver: revision of auth store is old"
 
@@ -318,22 +339,22 @@ class NotCapable(EtcdError):
     text = "etcdserver: not capable"
 
 
-class Stopped(EtcdError):
+class Stopped(PossiblyApplied):
     code = UNAVAILABLE
     text = "etcdserver: server stopped"
 
 
-class Timeout(EtcdError):
+class Timeout(PossiblyApplied):
     code = UNAVAILABLE
     text = "etcdserver: request timed out"
 
 
-class TimeoutDueToLeaderFail(EtcdError):
+class TimeoutDueToLeaderFail(PossiblyApplied):
     code = UNAVAILABLE
     text = "etcdserver: request timed out, possibly due to previous leader failure"
 
 
-class TimeoutDueToConnectionLost(EtcdError):
+class TimeoutDueToConnectionLost(PossiblyApplied):
     code = UNAVAILABLE
     text = "etcdserver: request timed out, possibly due to connection lost"
 
@@ -358,12 +379,12 @@ class BadLeaderTransferee(EtcdError):
     text = "etcdserver: bad leader transferee"
 
 
-class WrongDowngradeVersionFormat(EtcdError):
+class WrongDowngradeVersionFormat(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: wrong downgrade target version format"
 
 
-class InvalidDowngradeTargetVersion(EtcdError):
+class InvalidDowngradeTargetVersion(InvalidRequest):
     code = INVALID_ARGUMENT
     text = "etcdserver: invalid downgrade target version"
 
@@ -383,12 +404,12 @@ class NoInflightDowngrade(EtcdError):
     text = "etcdserver: no inflight downgrade job"
 
 
-class Canceled(EtcdError):
+class Canceled(PossiblyApplied):
     code = CANCELED
     text = "etcdserver: request canceled"
 
 
-class DeadlineExceeded(EtcdError):
+class DeadlineExceeded(PossiblyApplied):
     code = DEADLINE_EXCEEDED
     text = "etcdserver: context deadline exceeded"
 

@@ -6,7 +6,7 @@ import warnings
 from importlib import import_module
 from typing import Any
 
-from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, Compacted, EtcdError
+from etcdkit.base.errors import ABORTED, CANCELED, UNAVAILABLE, Compacted, EtcdError, PossiblyApplied
 
 
 class Unreachable(EtcdError):
@@ -22,7 +22,7 @@ class NotSent(Unreachable):
     is_unsent = True
 
 
-class OutcomeUnknown(Unreachable):
+class OutcomeUnknown(Unreachable, PossiblyApplied):
     """A write was sent, and no answer came. It may have been carried out, or may still be."""
 
 
@@ -54,17 +54,17 @@ class Conflict(EtcdError):
 
 
 def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
-    """Deprecated: use `etcdkit.client.core.failure.explain`."""
+    """Deprecated: use `etcdkit.explain`."""
     explained: EtcdError = _moved("explain")(error, is_write=is_write)
     return explained
 
 
 def is_transient(error: EtcdError) -> bool:
-    """Deprecated: use `etcdkit.client.core.failure.is_transient`."""
+    """Deprecated: use `etcdkit.is_transient`."""
     return bool(_moved("is_transient")(error))
 
 
 def _moved(name: str) -> Any:
     module = "etcdkit.client.core.failure"  # loaded late, because it imports this one
-    warnings.warn(f"{__name__}.{name} is deprecated: use {module}.{name}", DeprecationWarning, stacklevel=3)
+    warnings.warn(f"{__name__}.{name} is deprecated: use etcdkit.{name}", DeprecationWarning, stacklevel=3)
     return getattr(import_module(module), name)

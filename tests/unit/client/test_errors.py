@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import pickle
 import socket
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 
 import pytest
 
+import etcdkit
 from etcdkit import AsyncClient, Client
 from etcdkit.base.errors import DEADLINE_EXCEEDED, UNAVAILABLE, EtcdError, KeyNotFound
 from etcdkit.client.core.failure import explain
@@ -43,6 +45,37 @@ def test_a_call_without_an_answer() -> None:
 def test_what_the_server_said_stays() -> None:
     error = KeyNotFound()
     assert explain(error) is error
+
+
+@pytest.mark.parametrize(
+    ("text", "code", "caught_by"),
+    [
+        ("etcdserver: request timed out", 14, "PossiblyApplied"),
+        ("etcdserver: server stopped", 14, "PossiblyApplied"),
+        ("transport is closing", 14, "PossiblyApplied Unreachable"),
+        ("context canceled", 1, "PossiblyApplied"),
+        ("unexpected HTTP status code received from server: 500", 2, "PossiblyApplied"),
+        ("etcdserver: permission denied", 7, "AuthError"),
+        ("etcdserver: authentication failed, invalid user ID or password", 3, "AuthError"),
+        ("auth: invalid auth token", 2, "AuthError"),
+        ("etcdserver: key is not provided", 3, "InvalidRequest"),
+        ("grpc: received message larger than max (9 vs. 8)", 8, "InvalidRequest"),
+        ("etcdserver: too many requests", 2, ""),
+        ("etcdserver: mvcc: database space exceeded", 8, ""),
+    ],
+)
+def test_the_base_classes_of_a_failed_write(text, code, caught_by):
+    error = explain(client_error(EtcdError(text, code)), is_write=True)
+    bases = ("PossiblyApplied", "Unreachable", "AuthError", "InvalidRequest")
+    assert [name for name in bases if isinstance(error, getattr(etcdkit, name))] == caught_by.split()
+
+
+def test_errors_keep_their_attributes_when_pickled():
+    for kind in (etcdkit.Compacted, etcdkit.Restored, etcdkit.OutcomeUnknown, etcdkit.InvalidEndpoint):
+        error = kind()
+        error.reason, error.revision, error.is_unsent = "why", 7, True
+        copy = pickle.loads(pickle.dumps(error))
+        assert (type(copy), copy, copy.reason, copy.revision, copy.is_unsent) == (kind, error, "why", 7, True)
 
 
 # Which of them it is depends on how far the client came in its time.

@@ -17,6 +17,8 @@ DEADLINE_TEXT: Final = "context deadline exceeded"
 CANCELED_TEXT: Final = "context canceled"
 RPC_PREFIX: Final = "rpc error: code = "
 CLOSED_REASON: Final = "the client was closed"
+# These come with the code Unknown.
+_AUTH_TEXTS: Final = ("auth: authentication failed", "auth: permission denied")
 _UNCLEAR_TEXTS: Final = (DEADLINE_TEXT, CANCELED_TEXT, RPC_PREFIX, "latest balancer error", "connection error")
 
 
@@ -52,6 +54,7 @@ _BY_TEXT: Final = {
     "etcdserver: revision in header is old": Failure.AUTH_CHANGED,  # etcd 3.5.1
     etcd.RequestTooManyRequests.text: Failure.RATE_LIMITED,
 }
+_CLASSES: Final = {kind.text: kind for kind in etcd.classes_with_text() if kind.__module__ == etcd.__name__}
 _BY_CODE: Final = {
     etcd.UNAVAILABLE: Failure.UNAVAILABLE,
     etcd.INTERNAL: Failure.INTERNAL,
@@ -109,8 +112,7 @@ def find_class(text: str) -> type[EtcdError] | None:
 
     A member in the same process has classes of its own, which no client knows.
     """
-    kinds = (kind for kind in EtcdError.__subclasses__() if kind.__module__ == EtcdError.__module__)
-    return next((kind for kind in kinds if kind.text == text), None)
+    return _CLASSES.get(text)
 
 
 def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
@@ -119,8 +121,25 @@ def explain(error: EtcdError, *, is_write: bool = False) -> EtcdError:
         return error
     is_broken_off = error.code in (etcd.UNAVAILABLE, etcd.INTERNAL) and error.text.startswith(RPC_PREFIX)
     if not (is_broken_off or (error.reason and error.text.startswith(_UNCLEAR_TEXTS))):
-        return error
+        return _with_base_class(error, is_write=is_write) if type(error) is EtcdError else error
     cause = error.reason or error.text
     if is_write and not error.is_unsent:
         return OutcomeUnknown(f"{cause}; the write may have been carried out", error.code)
     return NotSent(cause, error.code)
+
+
+def _with_base_class(error: EtcdError, *, is_write: bool) -> EtcdError:
+    """Give a status without one of etcd's fixed texts the class that callers decide on."""
+    kind: type[EtcdError]
+    is_auth = classify(error) in NEEDS_LOGIN or status_text(error.text).startswith(_AUTH_TEXTS)
+    if error.code in (etcd.UNAUTHENTICATED, etcd.PERMISSION_DENIED) or is_auth:
+        kind = etcd.AuthError
+    elif error.code == etcd.INVALID_ARGUMENT or "received message larger than max" in error.text:
+        kind = etcd.InvalidRequest
+    elif is_write and not error.is_unsent and (is_transient(error) or error.code == etcd.UNKNOWN):
+        kind = etcd.PossiblyApplied
+    else:
+        return error
+    specific = kind(error.text, error.code)
+    vars(specific).update(vars(error))
+    return specific

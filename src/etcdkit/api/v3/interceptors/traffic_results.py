@@ -22,7 +22,7 @@ _RESULTS: Final[dict[str, str]] = {
 }
 _UNCERTAIN_CODES: Final = (errors.CANCELED, errors.DEADLINE_EXCEEDED, errors.INTERNAL)
 # Other texts are put together at run time, perhaps from parts of the request.
-_FIXED_TEXTS: Final = frozenset([*_RESULTS, *[kind.text for kind in errors.EtcdError.__subclasses__()]])
+_FIXED_TEXTS: Final = frozenset([*_RESULTS, *[kind.text for kind in errors.classes_with_text()]])
 
 
 def find_result(code: int, text: str) -> str:
