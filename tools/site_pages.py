@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 import posixpath
 import re
+import runpy
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -26,24 +27,9 @@ LANGUAGES: Final = {".py": "python", ".sh": "bash", ".yml": "yaml", ".json": "js
 # mkdocs copies them from docs/ by itself.
 IMAGES: Final = (".png", ".svg")
 REFERENCE: Final = "reference/python.md"
-# Packages and modules whose public names are documented; one that does not exist is left out.
-PUBLIC: Final = ("etcdkit", "etcdkit.testing", "etcdkit.client.rpc", "etcdkit.embed")
-EMBEDDED: Final = ("etcdkit.embed.etcd.Etcd", "etcdkit.embed.settings.config.Config")
-WHAT_IS_PUBLIC: Final = """These names are public: later releases keep them, and accept the same calls.
-
-| import from | names |
-| --- | --- |
-| `etcdkit` | all on this page for `etcdkit`, and `Etcd` and `Config` |
-| `etcdkit.testing`, `etcdkit.client.rpc` | all on this page |
-| `etcdkit.testing.factories` | `etcd_server`, `etcd`, `async_etcd`, `etcd_env`, `etcd_cluster` |
-| `etcdkit.client.rpc.request` | the functions `*_request`, and `compare` |
-| `etcdkit.pb` | the messages of `rpc_pb2`, `kv_pb2`, `auth_pb2`, `v3lock_pb2` and `v3election_pb2` |
-| `etcdkit.base.errors` | the exceptions |
-| `etcdkit.base.log` | `silent_logger`, `build_logger`, `close_logger` |
-| `etcdkit.embed.etcd`, `etcdkit.embed.settings.config` | `Etcd`, `serve`, `Config` |
-
-Everything else may change. That includes `Etcd.server`, and the properties that `Config` computes from its fields.
-"""
+# mkdocs loads this file by its path, so it cannot import from its package.
+PUBLIC: Final = runpy.run_path(str(REPOSITORY / "tools" / "public_api.py"))["read_public"]()
+WHAT_IS_PUBLIC: Final = "These names are [public](../develop/stability.md): later releases keep them.\n"
 # Their texts say more than a section for each: one table has them all.
 ERRORS: Final = "etcdkit.base.errors."
 
@@ -113,10 +99,13 @@ def content_of(path: str) -> str:
 def reference_text() -> str:
     """Return the page with all public names."""
     lines = ["# Python", "", WHAT_IS_PUBLIC]
-    for package in PUBLIC:
-        offered = sorted([name for name in public_names(package) if name not in EMBEDDED], key=reading_order)
-        names = EMBEDDED if package == "etcdkit.embed" else offered
-        shown = [name for name in names if not name.startswith(ERRORS) or name.endswith(".EtcdError")]
+    tabled = [row.split("`")[1] for row in error_table()[2:]]
+    for package, listed in PUBLIC.items():
+        if "__all__" in listed:  # the embedded member has sections of its own
+            names = sorted([name for name in public_names(package) if ".embed." not in name], key=reading_order)
+        else:
+            names = [f"{package}.{name}" for name in listed if not name.endswith("_pb2")]
+        shown = [name for name in names if name.removeprefix(ERRORS) not in tabled]
         inherited = ", inherited_members: true" if package == "etcdkit.client.rpc" else ""
         if shown:
             lines += [
@@ -137,8 +126,8 @@ def reading_order(name: str) -> tuple[bool, bool, bool]:
 def error_table() -> list[str]:
     """Return a table of the errors that have a text of etcd."""
     classes = ast.parse((REPOSITORY / "src" / "etcdkit" / "base" / "errors.py").read_text()).body
-    return ["| Class | Text |", "| --- | --- |"] + [
-        f"| `{kind.name}` | {ast.literal_eval(field.value)} |"
+    return ["| Class | Text | Base class |", "| --- | --- | --- |"] + [
+        f"| `{kind.name}` | {ast.literal_eval(field.value)} | `{ast.unparse(kind.bases[0])}` |"
         for kind in classes
         if isinstance(kind, ast.ClassDef)
         for field in kind.body

@@ -7,35 +7,26 @@ from __future__ import annotations
 
 import inspect
 import re
+import runpy
 import sys
 from collections.abc import Iterator
 from importlib import import_module
 from importlib.util import find_spec
+from pathlib import Path
 
-REQUESTS = "range_request put_request delete_request compare txn_request watch_request"
-# Modules with the names that are public in each; "" stands for all.
+DECLARED = runpy.run_path(str(Path(__file__).resolve().parents[2] / "tools" / "public_api.py"))["read_public"]()
+MESSAGES = DECLARED.pop("etcdkit.pb")
 PUBLIC = {
-    "etcdkit": {
-        "": "",
-        ".testing": "",
-        ".testing.factories": "etcd_server etcd async_etcd etcd_env etcd_cluster",
-        ".client.rpc": "",
-        ".client.rpc.request": REQUESTS,
-        ".base.errors": "",
-        ".base.log": "silent_logger build_logger close_logger",
-        ".embed.etcd": "Etcd serve",
-        ".embed.settings.config": "Config",
-    },
+    "etcdkit": DECLARED,
     "etcdpy": {
-        ".client": "",
-        ".client.request": REQUESTS,
-        ".base.errors": "",
-        ".base.log": "silent_logger build_logger close_logger logger_to",
-        ".embed.etcd": "Etcd serve",
-        ".embed.config": "Config",
+        "etcdpy.client": ["__all__"],
+        "etcdpy.client.request": DECLARED["etcdkit.client.rpc.request"],
+        "etcdpy.base.errors": [],
+        "etcdpy.base.log": ["silent_logger", "build_logger", "close_logger", "logger_to"],
+        "etcdpy.embed.etcd": ["Etcd", "serve"],
+        "etcdpy.embed.config": ["Config"],
     },
 }
-MESSAGES = ("auth", "kv", "rpc", "v3election", "v3lock")
 SERVICES = ("kv", "lease", "cluster", "maintenance", "auth")
 # Classes that users get from public ones, without importing them.
 RETURNED = {
@@ -49,14 +40,13 @@ INSIDE = re.compile(r".*\.Etcd\.(node|server)|.*\.Config\.\w+ property")
 
 
 def describe_python(package: str) -> Iterator[str]:
-    for suffix, listed in PUBLIC[package].items():
-        module = import_module(package + suffix)
-        names = listed.split() or getattr(module, "__all__", None) or errors_in(module)
+    for module_name, listed in PUBLIC[package].items():
+        module = import_module(module_name)
         # An earlier release lacks some of them.
-        for name in [name for name in [*names, *(() if suffix else ("Etcd", "Config"))] if hasattr(module, name)]:
+        for name in [name for name in expand(module, listed) if hasattr(module, name)]:
             value, path = getattr(module, name), f"{module.__name__}.{name}"
             yield from describe_value(path, value)
-            if suffix.startswith(".client") and name.endswith("Client"):
+            if ".client" in module_name and name.endswith("Client"):
                 client = value(["127.0.0.1:1"])  # it dials only for a call
                 for service in SERVICES:
                     yield from describe_members(f"{path}.{service}", type(getattr(client, service)))
@@ -64,10 +54,17 @@ def describe_python(package: str) -> Iterator[str]:
         module_name, _, name = place.partition(":")
         yield from describe_members(path, getattr(import_module(module_name), name))
     for name in MESSAGES:
-        module = import_module(f"{package}.pb.{name}_pb2")
+        module = import_module(f"{package}.pb.{name}")
         for message in module.DESCRIPTOR.message_types_by_name.values():
             fields = "".join(f", {field.name}=..." for field in message.fields)
-            yield f"python {package}.pb.{name}_pb2.{message.name} def({'*' + fields if fields else ''})"
+            yield f"python {package}.pb.{name}.{message.name} def({'*' + fields if fields else ''})"
+
+
+def expand(module: object, listed: list[str]) -> list[str]:
+    if "__all__" not in listed:
+        return listed or errors_in(module)
+    offered = getattr(module, "__all__", None) or module._MODULES  # etcdkit.admin up to 0.5
+    return [*offered, *[name for name in listed if name != "__all__"]]
 
 
 def errors_in(module: object) -> list[str]:

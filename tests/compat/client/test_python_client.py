@@ -383,3 +383,13 @@ def test_the_page_about_the_client_runs_as_it_stands(
         exec(compile(block, "docs/develop/python.md", "exec"), names)
     names["client"].close()
     assert (tmp_path / "backup.db").stat().st_size > 0
+
+
+def test_the_table_for_users_of_python_etcd3_runs_as_it_stands(server):
+    page = (REPOSITORY / "docs/develop/from-python-etcd3.md").read_text()
+    first, *others = re.findall(r"^\| `.*?` \| `(.*?)` \|", page, re.MULTILINE)
+    names = dict(zip(("host", "port"), server.endpoint.split(":"), strict=True))
+    exec(f"from etcdkit import Client, put, value\n{first}", names)
+    with names["client"] as client:
+        exec("\n".join(others), names)
+        assert names["found"] in names["keys"] and (client.get("k").text, client.get("new")) == ("3", None)

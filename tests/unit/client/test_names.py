@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from importlib import import_module
 
 from setuptools.config.pyprojecttoml import read_configuration
 
 import etcdkit
-from etcdkit.base.errors import EtcdError
+from etcdkit.base import errors as etcd_errors
 from tests.reference import REPOSITORY
+from tools.public_api import read_public
 from tools.site_pages import public_names
 
 
@@ -19,8 +21,21 @@ def test_each_name_is_found_where_type_checkers_look_for_it() -> None:
     assert all(getattr(etcdkit, name) is not None for name in etcdkit.__all__)
 
 
+def test_each_declared_name_exists_and_is_in_the_reference():
+    public = read_public()
+    del public["etcdkit.pb"]
+    assert "etcdkit.admin" in public
+    for name, listed in public.items():
+        module = import_module(name)
+        offered = module.__all__ if "__all__" in listed else []
+        assert [each for each in [*listed, *offered] if not hasattr(module, each)] == []
+        assert set(offered) <= {each.rpartition(".")[2] for each in public_names(name)}
+
+
 def test_all_errors_are_there() -> None:
-    errors = {kind.__name__ for kind in EtcdError.__subclasses__() if kind.__module__ == EtcdError.__module__}
+    errors = {
+        kind.__name__ for kind in vars(etcd_errors).values() if isinstance(kind, type) and issubclass(kind, Exception)
+    }
     assert errors and errors <= set(etcdkit.__all__)
 
 
