@@ -64,10 +64,12 @@ nav:
       - start/benchmarks.md
   - Develop:
       - develop/python.md
+      - develop/from-python-etcd3.md
       - develop/testing.md
       - develop/embedding.md
       - develop/admin.md
       - develop/v2-api.md
+      - develop/stability.md
       - Examples: repository/examples/README.md
   - Deploy:
       - deploy/systemd.md
