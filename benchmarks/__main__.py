@@ -61,7 +61,9 @@ def main(arguments: list[str]) -> int:
         return EXIT_USAGE
     try:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=options.dir) as name:
-            bench = Workbench(Path(name), quick=options.quick, fleet_clients=options.fleet_clients)
+            bench = Workbench(
+                Path(name), quick=options.quick, fleet_clients=options.fleet_clients, storm_factor=options.storm_factor
+            )
             has_v2 = any(scenario in catalogue.V2 for scenario in scenarios)
             about = describe_machine(bench.folder, has_v2=has_v2)
             print("\n".join(about), flush=True)
@@ -100,6 +102,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     )
     parser.add_argument("--server", choices=SERVERS, help="measure only this one")
     parser.add_argument("--fleet-clients", type=positive, default=FLEET_CLIENTS, metavar="N", help="default 2000")
+    parser.add_argument("--storm-factor", type=positive, default=1, metavar="N", help="N times the 100 connections")
     parser.add_argument("--rounds", type=positive, default=ROUNDS_DEFAULT, metavar="N", help="default 5")
     parser.add_argument("--quick", action="store_true", help="one round of a fiftieth: shows that it works, no more")
     parser.add_argument(

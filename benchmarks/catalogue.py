@@ -23,6 +23,7 @@ from benchmarks.scenario import Row, Scenario
 from benchmarks.secured import OverTls, WithTokens
 from benchmarks.starts import Starts
 from benchmarks.stores import ManyKeys, MemoryAfterPuts
+from benchmarks.storms import STORMS
 from benchmarks.v2 import V2Calls, V2Wakes
 from benchmarks.watches import FanOut
 
@@ -284,6 +285,7 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     *(KubernetesStore(scale=scale) for scale in SCALES),
     Fleet(),
     KeepAlives(),
+    *STORMS,
 )
 ALL: Final = (*SCENARIOS, *ON_REQUEST)
 

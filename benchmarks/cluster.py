@@ -80,23 +80,32 @@ class Cluster:
 
 @contextmanager
 def running_cluster(
-    contender: Contender, folder: Path, access: Access = OPEN, *, size: int = 3, delay_seconds: float = 0.0
+    contender: Contender,
+    folder: Path,
+    access: Access = OPEN,
+    *,
+    size: int = 3,
+    delay_seconds: float = 0.0,
+    launchers: Sequence[Sequence[str]] = (),
 ) -> Iterator[Cluster]:
-    """Start the members without data, and end them afterwards. What they send each other takes `delay_seconds`."""
+    """Start the members without data, and end them afterwards. What they send each other takes `delay_seconds`.
+
+    `launchers` has, for each member, the words before its command.
+    """
     peer_ports = own_ports = {name: free_port() for name in NAMES[:size]}
     with ExitStack() as running:
         if delay_seconds:
             peer_ports = {name: running.enter_context(relay(own_ports[name], delay_seconds)) for name in own_ports}
         started = []
         begin = time.monotonic()
-        for name in own_ports:
+        for name, launcher in zip(own_ports, launchers or [()] * size, strict=True):
             port = free_port()
             home = folder / name
             home.mkdir()
             command = member_command(contender, home, name=name, port=port, peer_ports=peer_ports, access=access)
             command.append(f"--listen-peer-urls={access.peer_scheme}://127.0.0.1:{own_ports[name]}")
             log = running.enter_context((home / "log").open("ab"))
-            process = start_process(command, log=log)
+            process = start_process([*launcher, *command], log=log)
             running.callback(end_process, process)
             started.append((process, port, home / "log"))
         members = []

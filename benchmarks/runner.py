@@ -19,6 +19,7 @@ from benchmarks.process import BenchError
 from benchmarks.python_clients import PythonCalls
 from benchmarks.requests import DistinctPuts
 from benchmarks.scenario import Row, Sample, Scenario, Workbench
+from benchmarks.storms import STORMS
 
 
 @dataclass(slots=True, kw_only=True)
@@ -143,7 +144,7 @@ def _contenders_of(scenario: Scenario) -> list[Contender]:
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
-    if scenario in (*REAL, *FAILOVER) or isinstance(scenario, KubernetesStore):  # relative to a current etcd
+    if scenario in (*REAL, *FAILOVER, *STORMS) or isinstance(scenario, KubernetesStore):  # against a current etcd
         return [Contender.OURS, Contender.ETCD]
     return choose_contenders()
 

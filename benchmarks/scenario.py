@@ -60,10 +60,13 @@ class Sample:
 class Workbench:
     """The place for measurements: a temporary folder, emptied after each one, and the size of the counts."""
 
-    def __init__(self, folder: Path, *, quick: bool = False, fleet_clients: int = FLEET_CLIENTS) -> None:
+    def __init__(
+        self, folder: Path, *, quick: bool = False, fleet_clients: int = FLEET_CLIENTS, storm_factor: int = 1
+    ) -> None:
         self.folder = folder
         self.quick = quick
         self.fleet_clients = fleet_clients
+        self.storm_factor = storm_factor
 
     def count(self, full: int) -> int:
         """Return the count to use: `full`, or less with --quick."""

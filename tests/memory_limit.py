@@ -6,6 +6,7 @@ The group needs root and cgroup v1. Without it, nothing is killed, and only `pea
 import re
 import tempfile
 import threading
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -17,25 +18,25 @@ SAMPLE_SECONDS = 0.05
 
 
 class MemoryLimit:
-    def __init__(self, group):
+    def __init__(self, group: Path | None) -> None:
         self.peak_bytes = 0  # anonymous memory; the kernel can reclaim the pages of files
         self.is_enforced = group is not None
         # Put it before a command. The process must start inside the group, where it reads its limit.
         self.launcher = ["sh", "-c", 'echo 0 >"$0/cgroup.procs" && exec "$@"', str(group)] if group else []
         self._group = group
-        self._pid = None
+        self._pid: int | None = None
 
-    def follow(self, pid):
+    def follow(self, pid: int) -> None:
         """Sample this process from now on."""
         self._pid = pid
 
     @property
-    def kills(self):
-        if not self.is_enforced:
+    def kills(self) -> int:
+        if self._group is None:
             return 0
-        return int(re.search(r"oom_kill (\d+)", (self._group / "memory.oom_control").read_text())[1])
+        return int(re.findall(r"oom_kill (\d+)", (self._group / "memory.oom_control").read_text())[0])
 
-    def sample_until(self, ending):
+    def sample_until(self, ending: threading.Event) -> None:
         children = Children()
         while not ending.wait(SAMPLE_SECONDS):
             if pid := self._pid:
@@ -44,7 +45,7 @@ class MemoryLimit:
                     self.peak_bytes = max(self.peak_bytes, int(total_mib * 2**20))
 
 
-def _create_group(size_bytes):
+def _create_group(size_bytes: int) -> Path | None:
     own = re.search(r":memory:(.*)", Path("/proc/self/cgroup").read_text())
     if not own:
         return None
@@ -57,8 +58,13 @@ def _create_group(size_bytes):
     return group
 
 
+def _remove(group: Path) -> bool:
+    group.rmdir()
+    return True
+
+
 @contextmanager
-def memory_limit(size_bytes):
+def memory_limit(size_bytes: int) -> Iterator[MemoryLimit]:
     """End the processes before the block ends."""
     group, ending = _create_group(size_bytes), threading.Event()
     limit = MemoryLimit(group)
@@ -70,4 +76,4 @@ def memory_limit(size_bytes):
         ending.set()
         sampler.join()
         if group:
-            wait_until(lambda: group.rmdir() is None, f"the processes in {group} to exit", ignoring=OSError)
+            wait_until(lambda: _remove(group), f"the processes in {group} to exit", ignoring=OSError)
