@@ -20,7 +20,7 @@ from google.protobuf.message import Message
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
 from etcdkit.api.v3.header import HeaderEncoder
-from etcdkit.base.errors import AuthFailed, AuthNotEnabled, EtcdError
+from etcdkit.base.errors import AuthFailed, AuthNotEnabled, Canceled, EtcdError
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.pb import raft_internal_pb2, rpc_pb2
 from etcdkit.server.requests.password_hashing import PasswordHasher
@@ -96,7 +96,7 @@ class AuthApi:
             self._dispatcher.answer_later(call, work)
 
     async def _propose_hashed(self, call: Call, kind: int, request: Any, password: bytes) -> bytes:
-        request.hashedPassword = base64.b64encode(await self._passwords.hash(password))
+        request.hashedPassword = base64.b64encode(await self._passwords.hash(password, call))
         self._dispatcher.note_proposal(call, request)
         answer = await self._service.call(kind, request, auth_info_of(call), lambda: not call.closed)
         return self._header.complete(answer)
@@ -111,7 +111,7 @@ class AuthApi:
         await self._service.wait_linearizable()
         while True:
             revision = self._auth.revision
-            await self._check_password(name, password)
+            await self._check_password(call, name, password)
             request = raft_internal_pb2.InternalAuthenticateRequest(
                 name=name, simple_token=self._auth.tokens.make_prefix()
             )
@@ -121,12 +121,12 @@ class AuthApi:
                 return self._header.complete(answer)
             log_info(self._log, "revision when password checked became stale; retrying")
 
-    async def _check_password(self, name: bytes, password: bytes) -> None:
+    async def _check_password(self, call: Call, name: bytes, password: bytes) -> None:
         try:
-            if not await self._passwords.matches(password, self._auth.password_hash(name)):
+            if not await self._passwords.matches(password, self._auth.password_hash(name), call):
                 log_info(self._log, "invalid password", user_name=name.decode(errors="replace"))
                 raise AuthFailed
-        except AuthNotEnabled:
+        except (AuthNotEnabled, Canceled):
             raise
         except EtcdError as error:
             user = name.decode(errors="replace")

@@ -1,7 +1,7 @@
 """Password hashing: computes and compares bcrypt hashes on threads, outside the event loop.
 
-A hash takes a tenth of a second of CPU time, by design. So a few threads compute them, and the number of waiting
-hashes is limited: a client that requests tokens without end delays other password requests only.
+A hash takes a tenth of a second of CPU time, by design. So a few threads compute them, and requests wait for
+their turn (`password_queue`).
 
 Go's client logs in for each new stream, so hundreds of equal logins can arrive at once. They share the comparison that
 is in progress. Nothing is kept after it.
@@ -17,10 +17,11 @@ import logging
 import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 
-from etcdkit.base.errors import EtcdError, RequestTooManyRequests
+from etcdkit.base.errors import EtcdError, Stopped
 from etcdkit.base.log import log_warn
+from etcdkit.server.requests.password_queue import Caller, PasswordQueue
 
 COST_MIN: Final = 4
 COST_MAX: Final = 31
@@ -30,8 +31,6 @@ COST_DEFAULT: Final = 10
 COMPARED_COST_MAX: Final = 16
 PASSWORD_BYTES_MAX: Final = 72
 THREADS: Final = 2
-# Hashes that wait for a thread: at a tenth of a second each, they take about as long as a request's timeout.
-WAITING_MAX: Final = 128
 # Version, cost, salt and hash. Stricter than the library, which also accepts other forms of a cost, such as +31.
 HASH: Final = re.compile(rb"\$2[abxy]\$([0-9]{2})\$[./A-Za-z0-9]{53}")
 
@@ -61,19 +60,20 @@ class PasswordHasher:
         self._cost = cost
         self._log = log
         self._pool: ThreadPoolExecutor | None = None
-        self._waiting: set[asyncio.Future[Any]] = set()
+        self._queue = PasswordQueue()
+        self._is_closed = False
         self._comparisons: dict[tuple[bytes, bytes], asyncio.Future[bool]] = {}  # by password and hash
 
-    async def hash(self, password: bytes) -> bytes:
-        """Return the hash of a new password. Raise PasswordTooLong or RequestTooManyRequests."""
+    async def hash(self, password: bytes, caller: Caller | None = None) -> bytes:
+        """Return the hash of a new password. Raise EtcdError."""
         if len(password) > PASSWORD_BYTES_MAX:
             raise PasswordTooLong
         cost = self._cost
-        self._check_room()
-        return await self._start(lambda: _hash(password, cost))
+        await self._queue.wait_turn(caller, len(password))
+        return await self._start(caller, lambda: _hash(password, cost))
 
-    async def matches(self, password: bytes, known: bytes) -> bool:
-        """Compare a password with a hash. Raise RequestTooManyRequests."""
+    async def matches(self, password: bytes, known: bytes, caller: Caller | None = None) -> bool:
+        """Compare a password with a hash. Raise EtcdError."""
         parts = HASH.fullmatch(known)
         if parts is None:  # the user has no password
             return False
@@ -82,27 +82,25 @@ class PasswordHasher:
             log_warn(self._log, "refused a password: its stored hash costs too much to compare", bcrypt_cost=cost)
             return False
         # Also for a shared comparison: otherwise a full queue would tell a right guess from a wrong one at no cost.
-        self._check_room()
+        await self._queue.wait_turn(caller, len(password))
         key = (password, known)
         if key not in self._comparisons:
-            self._comparisons[key] = self._start(lambda: _matches(password, known))
+            self._comparisons[key] = self._start(caller, lambda: _matches(password, known))
             self._comparisons[key].add_done_callback(lambda _: self._comparisons.pop(key))
         return await asyncio.shield(self._comparisons[key])
 
-    def _check_room(self) -> None:
-        if len(self._waiting) >= WAITING_MAX:
-            raise RequestTooManyRequests
-
-    def _start(self, work: Callable[[], T]) -> asyncio.Future[T]:
+    def _start(self, caller: Caller | None, work: Callable[[], T]) -> asyncio.Future[T]:
+        if self._is_closed:
+            raise Stopped
         if self._pool is None:
             self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="passwords")
         future = asyncio.get_running_loop().run_in_executor(self._pool, work)
-        self._waiting.add(future)
-        future.add_done_callback(self._waiting.remove)
+        self._queue.add(caller, future)
         return future
 
     def close(self) -> None:
         """Cancel waiting requests. A hash that a thread computes now may take long, so this does not wait for it."""
+        self._is_closed = True
         if self._pool is not None:
             self._pool.shutdown(wait=False, cancel_futures=True)
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from etcdkit.base.errors import RequestTooManyRequests
+from etcdkit.base.errors import UNAVAILABLE, Canceled, RequestTooManyRequests
 from etcdkit.base.log import silent_logger
 from etcdkit.server.requests import password_hashing as module
+from etcdkit.server.requests import password_queue
 from etcdkit.server.requests.password_hashing import PasswordHasher, PasswordTooLong
 
 
@@ -97,17 +99,6 @@ def test_closing_waits_for_no_thread(monkeypatch: pytest.MonkeyPatch) -> None:
     asyncio.run(scenario())
 
 
-def test_only_so_many_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "WAITING_MAX", 3)
-
-    async def work(passwords: PasswordHasher) -> list[Any]:
-        return await asyncio.gather(*(passwords.hash(b"x") for _ in range(5)), return_exceptions=True)
-
-    results = run(work)
-    assert [type(result) for result in results[3:]] == [RequestTooManyRequests] * 2
-    assert all(isinstance(result, bytes) for result in results[:3])
-
-
 def test_equal_logins_share_a_comparison_only_while_it_runs(monkeypatch):
     compared = []
     compare = module._matches
@@ -141,13 +132,58 @@ def test_a_cancelled_login_does_not_cancel_an_equal_one():
     run(work)
 
 
-def test_a_full_queue_refuses_right_and_wrong_guesses_alike():
+KNOWN = b"$2a$04$" + b"a" * 53
+
+
+@pytest.fixture
+def compared(monkeypatch):
+    """The passwords in the order of their comparisons. Only b"0" is right."""
+    passwords = []
+    monkeypatch.setattr(module, "THREADS", 1)
+    monkeypatch.setattr(module, "_matches", lambda password, known: passwords.append(password) or password == b"0")
+    return passwords
+
+
+def log_in(passwords, number, peer):
+    return passwords.matches(b"%d" % number, KNOWN, SimpleNamespace(peer=peer, closed=False))
+
+
+@pytest.mark.parametrize("connections", [1, 10, 1000])
+def test_a_burst_of_logins_waits(compared, connections):
+    results = run(lambda passwords: asyncio.gather(*(log_in(passwords, n, f"{n % connections}") for n in range(1000))))
+
+    assert results == [True] + [False] * 999
+
+
+def test_a_flood_of_logins_hardly_delays_another_connection(compared):
+    run(lambda passwords: asyncio.gather(*(log_in(passwords, n, "flood" if n < 500 else "other") for n in range(501))))
+
+    assert compared.index(b"500") == password_queue.STARTED_PER_CONNECTION_MAX
+
+
+def test_logins_of_a_client_that_left_are_dropped(compared):
     async def work(passwords):
-        known = await passwords.hash(b"0")
-        guesses = [b"%d" % number for number in range(module.WAITING_MAX)] + [b"0", b"wrong"]
-        return await asyncio.gather(*(passwords.matches(guess, known) for guess in guesses), return_exceptions=True)
+        caller = SimpleNamespace(peer="gone", closed=False)
+        logins = asyncio.gather(
+            *(passwords.matches(b"%d" % n, KNOWN, caller) for n in range(100)), return_exceptions=True
+        )
+        await asyncio.sleep(0)
+        caller.closed = True
+        return await logins
 
-    *served, right, wrong = run(work)
+    assert run(work)[-1] == Canceled()
+    assert len(compared) == password_queue.STARTED_PER_CONNECTION_MAX
 
-    assert served == [True] + [False] * (module.WAITING_MAX - 1)
-    assert isinstance(right, RequestTooManyRequests) and isinstance(wrong, RequestTooManyRequests)
+
+def test_a_full_queue_refuses_only_the_flood_and_lets_it_retry(compared, monkeypatch):
+    monkeypatch.setattr(password_queue, "WAITING_BYTES_MAX", 20 * password_queue.REQUEST_BYTES)
+
+    async def work(passwords):
+        flood = [log_in(passwords, number, "flood") for number in (*range(50), 0)]
+        *_, wrong, right, other = await asyncio.gather(*flood, log_in(passwords, 0, "other"), return_exceptions=True)
+        for refusal in (wrong, right):  # alike, or a guess would cost nothing
+            assert isinstance(refusal, RequestTooManyRequests) and refusal.code == UNAVAILABLE
+        assert other is True
+        assert await log_in(passwords, 0, "flood")
+
+    run(work)
