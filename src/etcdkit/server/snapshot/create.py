@@ -1,4 +1,4 @@
-"""Creates a snapshot (`.snap`) after every `snapshot_count` applied entries, so that old WAL files can be removed.
+"""Creates a snapshot (`.snap`) after a number of applied entries or bytes, so that old WAL files can be removed.
 
     due -> v2 store as JSON, one step per turn -> backend on disk up to the snapshot's index -> .snap -> its WAL record
         -> release old WAL files, compact the log in memory
@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
@@ -23,7 +24,10 @@ from etcdkit.server.snapshot.log_compaction import LogCompactor
 from etcdkit.state.v2store import Moment, V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.snap import Snapshotter
-from etcdkit.storage.wal import Wal, WalSnapshot
+from etcdkit.storage.wal import SEGMENT_BYTES, Wal, WalSnapshot
+
+# This bounds the replay at a start, and lets the WAL stay within the default of --max-wals.
+SNAPSHOT_BYTES: Final = 2 * SEGMENT_BYTES
 
 
 class SnapshotCreator:
@@ -52,6 +56,8 @@ class SnapshotCreator:
         self._max_wals = max_wals
         self._max_snapshots = max_snapshots
         self._last_index = last_index  # of the newest snapshot that was begun
+        self._last_bytes = 0  # the applied bytes at that snapshot
+        self._is_for_bytes_only = False
         self._backend = backend
         self._v2store = v2store
         self._wal = wal
@@ -69,8 +75,11 @@ class SnapshotCreator:
 
     def consider(self, applied_index: int, term: int, conf_state: ConfState) -> None:
         """Begin a snapshot at `applied_index` if one is wanted, or enough entries were applied since the last one."""
-        if self.is_busy or (applied_index - self._last_index <= self._snapshot_count and not self.is_wanted):
+        is_due = self.is_wanted or applied_index - self._last_index > self._snapshot_count
+        applied_bytes = self._log_compactor.total_bytes
+        if self.is_busy or not (is_due or applied_bytes - self._last_bytes > SNAPSHOT_BYTES):
             return
+        self._last_bytes, self._is_for_bytes_only = applied_bytes, not is_due
         self.is_wanted = False
         self.is_busy = True
         log_info(
@@ -125,6 +134,7 @@ class SnapshotCreator:
     def restored(self, index: int) -> None:
         """A snapshot from the leader replaced the state. Drop a waiting one of our own, which is older."""
         self._last_index = max(self._last_index, index)
+        self._last_bytes = self._log_compactor.total_bytes
         self.is_wanted = False
         if self._waiting is not None:
             self._waiting = self._moment = None
@@ -153,6 +163,8 @@ class SnapshotCreator:
             return
         self.is_busy = False
         log_info(self._log, "saved snapshot", snapshot_index=snapshot.index)
+        if self._is_for_bytes_only:  # the log in memory has its own limit in bytes, which spares slow followers
+            return
         compact_index = self._log_compactor.maybe_compact_behind(snapshot.index, snapshot.conf_state)
         if compact_index is not None:
             log_info(self._log, "compacted Raft logs", compact_index=compact_index)

@@ -4,19 +4,21 @@
 
 Rules
   * Every 100 applied entries, the log is cut down to the catch-up entries, and to a limit in bytes.
-  * The leader keeps more for a connected follower that is behind, up to a larger limit or the next snapshot on disk.
+  * The leader keeps more for a connected follower that is behind, up to a larger limit or `--snapshot-count`.
     Under load the catch-up entries last for a fraction of a second, and a stall of its disk must not cost a snapshot.
-  * Nothing is removed that a follower needs after the snapshot that it gets (`send.py`).
+  * What a follower needs after the snapshot that it gets (`send.py`) stays, up to the size of the memory budget.
 
 Upstream: EtcdServer.snapshotIfNeededAndCompactRaftLog (3.6), which counts only entries and does not look at followers.
 """
 
 from __future__ import annotations
 
+import logging
 from bisect import bisect_left
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage
@@ -27,6 +29,8 @@ STEP_ENTRIES: Final = 100
 STEP_BYTES: Final = 2 << 20
 # The default number of catch-up entries fits if they have 13 kB on average. It grows with the flag.
 CATCHUP_BYTES: Final = 64 << 20
+# With a small memory budget, they get only this share of it.
+CATCHUP_BUDGET_SHARE: Final = 1 / 8
 # The limit for a connected follower, as a multiple of that: about a second of the largest writes.
 FOLLOWER_FACTOR: Final = 4
 # The memory of an entry without its data: the object, its numbers, the head of its bytes.
@@ -50,9 +54,11 @@ class LogCompactor:
         storage: MemoryStorage,
         *,
         catchup_entries: int,
+        budget_bytes: int,
         follower_indexes: Callable[[], list[int]],
         is_log_needed: Callable[[int, bool], bool],
         schedule: Callable[[], None],
+        log: logging.Logger,
     ) -> None:
         """`follower_indexes`: for each connected follower, the index after which it needs the log.
 
@@ -62,19 +68,25 @@ class LogCompactor:
         """
         self._storage = storage
         self._catchup_entries = catchup_entries
-        self._catchup_bytes = max(CATCHUP_BYTES, CATCHUP_BYTES * catchup_entries // CATCHUP_ENTRIES_DEFAULT)
+        usual_bytes = max(STEP_BYTES, min(CATCHUP_BYTES, int(CATCHUP_BUDGET_SHARE * budget_bytes)))
+        self._catchup_bytes = max(usual_bytes, usual_bytes * catchup_entries // CATCHUP_ENTRIES_DEFAULT)
+        self._transfer_bytes = max(budget_bytes, FOLLOWER_FACTOR * self._catchup_bytes)
+        self._log = log
         self._follower_indexes = follower_indexes
         self._is_log_needed = is_log_needed
         self._schedule = schedule
         self._counted_index = storage.first_index() - 1
-        self._total_bytes = 0
+        self.total_bytes = 0  # of all entries that were applied since the start
+        self._is_step_complete = False
         # Invariant: ascending, one for each step; the first one is before the first entry of the log.
         self._marks = [_Mark(self._counted_index, 0)]
         self._dropped: list[Entry] = []  # removed from the log, and not freed yet
 
     def poll(self, applied_index: int, conf_state: ConfState) -> None:
         """Compact the log if that is due, and free some removed entries. Call it after each turn."""
-        if applied_index > self._counted_index and self._count(applied_index):
+        self.count(applied_index)
+        if self._is_step_complete:
+            self._is_step_complete = False
             self._compact_step(applied_index, conf_state)
         if self._dropped:
             # More if there are many: under load, a turn brings a thousand new entries.
@@ -93,21 +105,22 @@ class LogCompactor:
         self._describe_state(applied_index, conf_state)
         self._maybe_compact(index, is_forced=True)
 
-    def _count(self, applied_index: int) -> bool:
-        """Add the bytes of newly applied entries; return whether a step is complete."""
+    def count(self, applied_index: int) -> None:
+        """Add the bytes of newly applied entries."""
+        if applied_index <= self._counted_index:
+            return
         storage, marks = self._storage, self._marks
         if self._counted_index < storage.first_index() - 1:  # a snapshot of the leader has replaced the log
             self._counted_index = storage.first_index() - 1
-            marks[:] = [_Mark(self._counted_index, self._total_bytes)]
-        known = len(marks)
+            marks[:] = [_Mark(self._counted_index, self.total_bytes)]
         while self._counted_index < applied_index:
             entries = storage.entries(self._counted_index + 1, applied_index + 1, STEP_BYTES)
             self._counted_index += len(entries)
-            self._total_bytes += payload_size(entries) + ENTRY_BYTES * len(entries)
+            self.total_bytes += payload_size(entries) + ENTRY_BYTES * len(entries)
             index, total_bytes = marks[-1]
-            if self._counted_index - index >= STEP_ENTRIES or self._total_bytes - total_bytes >= STEP_BYTES:
-                marks.append(_Mark(self._counted_index, self._total_bytes))
-        return len(marks) > known
+            if self._counted_index - index >= STEP_ENTRIES or self.total_bytes - total_bytes >= STEP_BYTES:
+                marks.append(_Mark(self._counted_index, self.total_bytes))
+                self._is_step_complete = True
 
     def _compact_step(self, applied_index: int, conf_state: ConfState) -> None:
         offset = self._storage.first_index() - 1
@@ -124,7 +137,7 @@ class LogCompactor:
     def _index_within(self, bytes_max: int) -> int:
         """Return the first mark's index after which the applied entries have at most `bytes_max`."""
         assert bytes_max >= STEP_BYTES, "the entries after the last mark must fit"
-        at = bisect_left(self._marks, self._total_bytes - bytes_max, key=lambda mark: mark.total_bytes)
+        at = bisect_left(self._marks, self.total_bytes - bytes_max, key=lambda mark: mark.total_bytes)
         return self._marks[at].last_index
 
     def _describe_state(self, index: int, conf_state: ConfState) -> None:
@@ -136,9 +149,15 @@ class LogCompactor:
         """Remove the entries up to `index`; return False if they must stay."""
         if index < self._storage.first_index():
             return True
-        is_small = self._total_bytes - self._marks[0].total_bytes <= FOLLOWER_FACTOR * self._catchup_bytes
-        if not is_forced and self._is_log_needed(index, is_small):
-            return False
+        size = self.total_bytes - self._marks[0].total_bytes
+        if not is_forced and self._is_log_needed(index, size <= FOLLOWER_FACTOR * self._catchup_bytes):
+            if size <= self._transfer_bytes:
+                return False
+            log_warn(
+                self._log,
+                "writes during a snapshot transfer exceed the memory budget; the follower needs another snapshot",
+                limit_bytes=self._transfer_bytes,
+            )
         self._dropped += self._storage.compact(index)
         passed = bisect_left(self._marks, index + 1, key=lambda mark: mark.last_index)
         del self._marks[: passed - 1]

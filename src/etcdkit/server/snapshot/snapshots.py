@@ -74,9 +74,11 @@ class Snapshots:
         self._log_compactor = LogCompactor(
             raft_storage,
             catchup_entries=settings.entries_kept,
+            budget_bytes=settings.budget_bytes,
             follower_indexes=self._sender.follower_indexes,
             is_log_needed=self._sender.is_log_needed,
             schedule=raft_loop.schedule,
+            log=environment.log,
         )
         self._creator = _make_creator(
             environment, settings, recovered, backend, state, raft, raft_loop, self._log_compactor
@@ -108,6 +110,7 @@ class Snapshots:
 
     def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
         """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
+        self._log_compactor.count(applied_index)  # also during the replay, whose entries it must read from disk
         if self._replay.is_running:
             return
         membership = self._state.membership

@@ -8,6 +8,7 @@ import pytest
 
 from etcdkit.pb.raft_values import ConfState, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest
+from etcdkit.server.snapshot.create import SNAPSHOT_BYTES
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import WalSnapshot, read_contents, valid_snapshot_entries
@@ -31,6 +32,19 @@ def test_a_snapshot_is_due_after_snapshot_count_entries(tmp_path: Path) -> None:
             fixture.consider()
             await fixture.finish()
             assert fixture.snap_indexes() == [SNAPSHOT_COUNT + 1], "not due again"
+
+    run(scenario())
+
+
+def test_a_snapshot_is_due_after_enough_bytes(tmp_path):
+    async def scenario():
+        async with open_fixture(tmp_path) as fixture:
+            await fixture.member.elect()
+            for added_bytes, count in [(SNAPSHOT_BYTES, 0), (1, 1), (SNAPSHOT_BYTES, 1), (1, 2)]:
+                await fixture.member.put(1)
+                fixture.member.snapshots._log_compactor.total_bytes += added_bytes
+                await fixture.take_snapshot()
+                assert len(fixture.snap_indexes()) == count
 
     run(scenario())
 

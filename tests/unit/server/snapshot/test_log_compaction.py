@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from etcdkit.base.log import silent_logger
 from etcdkit.pb.raft_values import ConfState, Entry, Snapshot
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.snapshot.log_compaction import LogCompactor
@@ -12,7 +15,7 @@ THREE = ConfState([1, 2, 3])
 
 
 class Log:
-    def __init__(self, catchup_entries=5_000):
+    def __init__(self, catchup_entries=5_000, budget_mib=1024):
         self.storage = MemoryStorage()
         self.followers = []
         self.is_sending = self.is_install_late = False
@@ -20,6 +23,8 @@ class Log:
         self.compactor = LogCompactor(
             self.storage,
             catchup_entries=catchup_entries,
+            budget_bytes=budget_mib * MIB,
+            log=silent_logger(),
             follower_indexes=lambda: self.followers,
             is_log_needed=lambda index, is_small: self.is_sending or (self.is_install_late and is_small),
             schedule=self.schedule,
@@ -66,6 +71,21 @@ def test_large_entries_are_bounded_in_bytes():
     for _ in range(200):
         log.apply(1, LARGE)
         assert 60 <= len(log) <= 66
+
+
+@pytest.mark.parametrize(("budget_mib", "usual_mib"), [(16, 2), (128, 16), (512, 64), (2048, 64)])
+def test_the_limits_follow_the_memory_budget(budget_mib, usual_mib):
+    def peak_mib(log):
+        sizes = []
+        for _ in range(budget_mib + 10):
+            log.apply(1, LARGE)
+            sizes.append(len(log))
+        return pytest.approx(max(sizes), abs=2)
+
+    usual, followed, sending = (Log(budget_mib=budget_mib) for _ in range(3))
+    followed.followers, sending.is_sending = [0], True
+
+    assert (peak_mib(usual), peak_mib(followed), peak_mib(sending)) == (usual_mib, 4 * usual_mib, budget_mib)
 
 
 def test_the_bytes_grow_with_the_flag():
