@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 
 from etcdkit.base import system
@@ -23,12 +24,12 @@ def sync_directory(path: str | os.PathLike[str]) -> None:
         os.close(descriptor)
 
 
-def write_atomically(path: str | os.PathLike[str], content: bytes) -> None:
+def write_atomically(path: str | os.PathLike[str], content: bytes | Iterable[bytes]) -> None:
     """Replace a private file so that a crash leaves either the old content or the new one. Raise OSError."""
     temporary = os.fspath(path) + ".tmp"
     try:
         with open(temporary, "wb", opener=open_private) as file:
-            file.write(content)
+            file.writelines([content] if isinstance(content, bytes) else content)
             file.flush()
             system.fsync(file.fileno())
         os.replace(temporary, path)

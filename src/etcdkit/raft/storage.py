@@ -1,11 +1,12 @@
 """The stable log: the interface that raft reads, and its implementation in memory.
 
-    compacted ... | offset | offset+1 ... last_index
-                     dummy   entries
+    compacted ... | first_index ... offset | offset+1 ... last_index
+                    recovered                entries
 
 Rules
   * Entries are contiguous: entry number i of the list has index offset + 1 + i.
-  * The term at `offset` is still known, so a follower whose log ends exactly there can still receive appends.
+  * The recovered entries are the committed ones that a start found. Their sequence may read them from disk on demand.
+  * The term before `first_index` is known, so a follower whose log ends exactly there can still receive appends.
   * Only entries that are on disk may be appended here: raft treats everything in it as durable.
   * A `LogError` is a normal answer: the position is not in the log.
 
@@ -17,12 +18,14 @@ Upstream: raft/storage.go.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import chain
 from typing import Protocol
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
 from etcdkit.raft.errors import LogCompacted, LogUnavailable, SnapshotOutOfDate
-from etcdkit.raft.sizes import NO_LIMIT, take_within
+from etcdkit.raft.sizes import NO_LIMIT, entry_size, take_within
 
 
 class Storage(Protocol):
@@ -50,14 +53,36 @@ class Storage(Protocol):
 class MemoryStorage:
     """The stable log in memory; the WAL holds the same on disk."""
 
-    __slots__ = ("_hard_state", "_snapshot", "_entries", "_offset", "_offset_term")
+    __slots__ = (
+        "_hard_state",
+        "_snapshot",
+        "_entries",
+        "_offset",
+        "_offset_term",
+        "_recovered",
+        "_compacted",
+        "_compacted_term",
+    )
 
     def __init__(self) -> None:
         self._hard_state = HardState()
         self._snapshot = Snapshot()
         self._entries: list[Entry] = []  # Invariant: indexes offset+1, offset+2, ...
-        self._offset = 0  # Invariant: everything at and before it is compacted.
+        self._offset = 0
         self._offset_term = 0
+        self._recovered: Sequence[Entry] = ()  # Invariant: indexes compacted+1 ... offset
+        self._compacted = 0
+        self._compacted_term = 0
+
+    def recover(self, committed: Sequence[Entry]) -> None:
+        """Begin an empty log with these entries. The sequence is kept instead of copied."""
+        if not committed:
+            return
+        last = committed[-1]
+        if self.last_index() != self._compacted or last.index != self._compacted + len(committed):
+            raise InvariantError(f"{len(committed)} entries up to {last.index} do not follow {self.last_index()}")
+        self._recovered = committed
+        self._offset, self._offset_term = last.index, last.term
 
     def initial_state(self) -> tuple[HardState, ConfState]:
         return self._hard_state, self._snapshot.conf_state
@@ -66,7 +91,7 @@ class MemoryStorage:
         self._hard_state = hard_state
 
     def first_index(self) -> int:
-        return self._offset + 1
+        return self._compacted + 1
 
     def last_index(self) -> int:
         return self._offset + len(self._entries)
@@ -80,19 +105,37 @@ class MemoryStorage:
             return self._entries[position].term
         if position == -1:
             return self._offset_term
-        if position < -1:
+        if position >= 0:
+            raise LogUnavailable
+        if index < self._compacted:
             raise LogCompacted
-        raise LogUnavailable
+        if index == self._compacted:
+            return self._compacted_term
+        return self._recovered[index - self._compacted - 1].term
 
     def entries(self, lo: int, hi: int, max_size: int = NO_LIMIT) -> list[Entry]:
         offset = self._offset
-        if lo <= offset:
+        if lo <= self._compacted:
             raise LogCompacted
         if hi > offset + len(self._entries) + 1:
             raise InvariantError(f"entries' hi({hi}) is out of bound lastindex({self.last_index()})")
+        if lo <= offset:
+            return self._read_recovered(lo, hi, max_size)
         if not self._entries:
             raise LogUnavailable
         return take_within(self._entries, lo - offset - 1, hi - offset - 1, max_size)
+
+    def _read_recovered(self, lo: int, hi: int, max_size: int) -> list[Entry]:
+        """Take entries one by one, so that little more than `max_size` is read."""
+        recovered = self._recovered[lo - self._compacted - 1 : hi - self._compacted - 1]
+        taken: list[Entry] = []
+        size = 0
+        for entry in chain(recovered, self._entries[: max(0, hi - self._offset - 1)]):
+            size += entry_size(entry)
+            if taken and size > max_size:
+                break
+            taken.append(entry)
+        return taken
 
     def append(self, entries: list[Entry]) -> None:
         """Add `entries`; they replace all existing ones from their first index on."""
@@ -116,8 +159,9 @@ class MemoryStorage:
             raise SnapshotOutOfDate
         self._snapshot = snapshot
         self._entries = []
-        self._offset = snapshot.index
-        self._offset_term = snapshot.term
+        self._recovered = ()
+        self._offset = self._compacted = snapshot.index
+        self._offset_term = self._compacted_term = snapshot.term
 
     def create_snapshot(self, index: int, conf_state: ConfState | None, data: bytes) -> Snapshot:
         """Make and keep a snapshot of the state machine at `index`. The log stays as it is: see compact()."""
@@ -131,12 +175,17 @@ class MemoryStorage:
         return self._snapshot
 
     def compact(self, index: int) -> list[Entry]:
-        """Drop and return the entries up to and including `index`, which the state machine must have applied."""
-        if index <= self._offset:
+        """Drop the entries up to and including `index`, which must be applied. Return all but the recovered ones."""
+        if index <= self._compacted:
             raise LogCompacted
         if index > self.last_index():
             raise InvariantError(f"compact {index} is out of bound lastindex({self.last_index()})")
-        self._offset_term = self.term(index)
+        self._compacted_term = self.term(index)
+        self._recovered = self._recovered[index - self._compacted :]
+        self._compacted = index
+        if index <= self._offset:
+            return []
+        self._offset_term = self._compacted_term
         dropped = self._entries[: index - self._offset]
         del self._entries[: len(dropped)]
         self._offset = index

@@ -272,7 +272,7 @@ def test_our_encoder_makes_the_bytes_of_its_log(written: Written) -> None:
     records = list(segment.records())
     encoder = Encoder(records[0][1], segment_bytes=1 << 40)
     ours = encoder.encode_segment_head()
-    for kind, payload in records[1:]:
+    for kind, payload, _ in records[1:]:
         if kind == ENTRY:
             ours += encoder.encode([decode_entry(payload)], None).data
         elif kind == STATE:

@@ -21,7 +21,7 @@ import os
 import re
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -32,6 +32,7 @@ from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
+from etcdkit.raft.sizes import entry_size
 from etcdkit.server.datadir.facts import DatabaseFacts
 from etcdkit.server.datadir.inspect import find_store_file, inspect, open_reader
 from etcdkit.server.datadir.layout import DataDir
@@ -47,6 +48,9 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
+
+# The log is copied in writes of this size, each with a sync.
+BATCH_BYTES: Final = 4 << 20
 
 MEMBER_ATTRIBUTES: Final = re.compile(rb"/0/members/[0-9A-Fa-f]{1,16}/attributes")
 PAGE_BYTES: Final = 4096
@@ -81,8 +85,8 @@ def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: 
     database = get_database(inspect(source)) if with_v3 else None
     original = find_snapshot(source, [(each.term, each.index) for each in valid_snapshot_entries(str(source.wal))])
     contents = read_contents(str(source.wal), WalSnapshot(original.index, original.term))
-    entries = [_translate(entry, with_v3, on_ignored) for entry in contents.entries]
-    last = entries[-1] if entries else Entry(original.term, original.index)
+    entries = (_translate(entry, with_v3, on_ignored) for entry in contents.entries)
+    last = contents.entries[-1] if contents.entries else Entry(original.term, original.index)
     snapshot = _make_snapshot(original, contents.entries, source, target, on_ignored)
     start = WalSnapshot(snapshot.index, snapshot.term, snapshot.conf_state)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, last.index)
@@ -97,12 +101,12 @@ def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: 
         else:
             _write_empty_database(target.db, last)
         files.sync_directory(str(target.snap))
-        _write_log(str(target.wal), start, [entry for entry in entries if entry.index > start.index], hard_state)
+        _write_log(str(target.wal), start, (entry for entry in entries if entry.index > start.index), hard_state)
 
 
 def _make_snapshot(
     original: Snapshot,
-    entries: list[Entry],
+    entries: Sequence[Entry],
     source: DataDir,
     target: DataDir,
     on_ignored: Callable[[IgnoredEntry], None],
@@ -190,14 +194,22 @@ class _Nothing(Source):
         return iter(())
 
 
-def _write_log(directory: str, start: WalSnapshot, entries: list[Entry], hard_state: HardState) -> None:
+def _write_log(directory: str, start: WalSnapshot, entries: Iterable[Entry], hard_state: HardState) -> None:
     ids = RequestIdGenerator(0, int(time.time() * 1000))
     metadata = etcdserver_pb2.Metadata(NodeID=ids.next_id(), ClusterID=ids.next_id())
     wal = Wal.create(directory, metadata.SerializeToString())
     try:
         if start.index:
             wal.persist(wal.encode_snapshot(start))
-        wal.persist(wal.encode(entries, hard_state))
+        batch: list[Entry] = []
+        batch_bytes = 0
+        for entry in entries:
+            batch.append(entry)
+            batch_bytes += entry_size(entry)
+            if batch_bytes > BATCH_BYTES:
+                wal.persist(wal.encode(batch, None))
+                batch, batch_bytes = [], 0
+        wal.persist(wal.encode(batch, hard_state))
     except BaseException:
         wal.discard()
         raise

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from etcdkit.pb import raft_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.facts import LogFacts
 from etcdkit.state.members import Member
@@ -39,7 +38,7 @@ def read_place(log: LogFacts) -> Place:
     if not log.snapshot.is_empty():
         v2store.recovery(log.snapshot.data)
     members = {member.id: member for member in read_members(v2store)}
-    for change in [raft_pb2.ConfChange.FromString(each.data) for each in log.entries if each.type == ENTRY_CONF_CHANGE]:
+    for change in [raft_pb2.ConfChange.FromString(each.data) for each in log.entries.conf_changes()]:
         with suppress(ValueError, KeyError):
             if change.type == raft_pb2.ConfChangeRemoveNode:
                 del members[change.node_id]

@@ -12,6 +12,7 @@ Upstream: etcdserver.restartAsStandaloneNode, createConfigChangeEnts.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from etcdkit.pb import raft_pb2
@@ -27,7 +28,7 @@ class Forced:
     """The new log of the only remaining member."""
 
     def __init__(
-        self, *, kept: list[Entry], appended: list[Entry], hard_state: HardState, discarded_count: int
+        self, *, kept: Sequence[Entry], appended: list[Entry], hard_state: HardState, discarded_count: int
     ) -> None:
         self.kept = kept
         self.appended = appended  # Invariant: continues `kept`. Must be written together with `hard_state`.
@@ -36,7 +37,7 @@ class Forced:
 
 
 def force_new_cluster(
-    member_id: int, conf_state: ConfState, entries: list[Entry], hard_state: HardState, *, snapshot_index: int
+    member_id: int, conf_state: ConfState, entries: Sequence[Entry], hard_state: HardState, *, snapshot_index: int
 ) -> Forced:
     """Return the new log of `member_id`. `conf_state` has the members of the snapshot before the first entry."""
     kept = _without_own_removal(member_id, entries, hard_state.commit)
@@ -55,7 +56,7 @@ def force_new_cluster(
     )
 
 
-def _without_own_removal(member_id: int, entries: list[Entry], commit: int) -> list[Entry]:
+def _without_own_removal(member_id: int, entries: Sequence[Entry], commit: int) -> Sequence[Entry]:
     for position, entry in enumerate(entries):
         if entry.index > commit and entry.type == ENTRY_CONF_CHANGE:
             change = raft_pb2.ConfChange.FromString(entry.data)
@@ -64,7 +65,7 @@ def _without_own_removal(member_id: int, entries: list[Entry], commit: int) -> l
     return entries
 
 
-def _collect_ids(conf_state: ConfState, entries: list[Entry]) -> set[int]:
+def _collect_ids(conf_state: ConfState, entries: Sequence[Entry]) -> set[int]:
     ids = {*conf_state.voters, *conf_state.learners}
     for entry in entries:
         if entry.type != ENTRY_CONF_CHANGE:

@@ -46,7 +46,8 @@ def settle_version(settings: Settings, recovered: Recovered, backend: BucketStor
     """Return the settings with a version instead of `auto`. Raise StorageError, with nothing changed."""
     version = read_cluster_version(backend) or recovered.v2store.find_value(VERSION_PATH) or ""
     target = read_downgrade(backend)
-    for kind, value in find_versions(entry for entry in recovered.entries if entry.index > backend.consistent_index):
+    unapplied = recovered.entries[max(0, backend.consistent_index - recovered.snapshot.index) :]
+    for kind, value in find_versions(unapplied):
         version, target = (value, target) if kind == kinds.CLUSTER_VERSION_SET else (version, value)
     is_lowered = False
     if settings.behave_as == AUTO:

@@ -25,7 +25,7 @@ from typing import Final
 
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.pb import etcdserver_pb2, raft_pb2
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState, Snapshot
+from etcdkit.pb.raft_values import Entry, HardState, Snapshot
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.bootstrap.force_new_cluster import force_new_cluster
 from etcdkit.server.bootstrap.join_cluster import ExistingCluster
@@ -39,6 +39,7 @@ from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalContents
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 AUTH_REVISION_KEY: Final = b"authRevision"
 
@@ -76,7 +77,7 @@ class Recovered:
     snapshotter: Snapshotter
     snapshot: Snapshot  # empty if there is none
     hard_state: HardState
-    entries: list[Entry]  # the log after the snapshot
+    entries: StoredEntries  # the log after the snapshot
     v2store: V2Store
     is_new: bool
     members: tuple[ClusterMember, ...] = ()  # for a new member only; a restarted one has them in its v2 store
@@ -88,13 +89,14 @@ class Recovered:
     discarded_count: int = 0  # entries that a forced restart dropped
 
     def make_raft_storage(self) -> MemoryStorage:
-        """Return the log in memory, with which raft starts."""
+        """Return the log with which raft starts. Only its uncommitted entries are loaded."""
         storage = MemoryStorage()
         if not self.snapshot.is_empty():
             storage.apply_snapshot(self.snapshot)
         storage.set_hard_state(self.hard_state)
-        if self.entries:
-            storage.append(self.entries)
+        committed_count = max(0, self.hard_state.commit - self.snapshot.index)
+        storage.recover(self.entries[:committed_count])
+        storage.append(list(self.entries[committed_count:]))
         return storage
 
     @property
@@ -106,9 +108,7 @@ class Recovered:
     def is_alone(self) -> bool:
         """Whether this member is the only voter after its whole log is applied."""
         voters = set(self.snapshot.conf_state.voters)
-        for entry in self.entries:
-            if entry.type != ENTRY_CONF_CHANGE:
-                continue
+        for entry in self.entries.conf_changes():
             change = raft_pb2.ConfChange.FromString(entry.data)
             if change.type == raft_pb2.ConfChangeAddNode:
                 voters.add(change.node_id)
@@ -173,7 +173,7 @@ def _found(data_dir: DataDir, snapshotter: Snapshotter, new_cluster: NewCluster,
         snapshotter=snapshotter,
         snapshot=Snapshot(),
         hard_state=hard_state,
-        entries=entries,
+        entries=StoredEntries(entries),
         v2store=V2Store(),
         is_new=True,
         members=new_cluster.members,
@@ -190,7 +190,7 @@ def _join(
         snapshotter=snapshotter,
         snapshot=Snapshot(),
         hard_state=HardState(),
-        entries=[],
+        entries=StoredEntries(),
         v2store=V2Store(),
         is_new=True,
         members=existing_cluster.members,
@@ -257,7 +257,7 @@ def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb
     if not is_new_cluster or contents.entries != entries[:count]:
         raise StorageError(f"wal: {wal.directory} was begun by a start that was cut off; remove it and start again")
     contents.hard_state = _write_new_cluster(wal, new_cluster, entries[count:])
-    contents.entries = entries
+    contents.entries = StoredEntries(entries)
 
 
 def force(recovered: Recovered) -> None:
@@ -270,7 +270,8 @@ def force(recovered: Recovered) -> None:
         snapshot_index=recovered.snapshot.index,
     )
     recovered.wal.persist(recovered.wal.encode(forced.appended, forced.hard_state))
-    recovered.entries = forced.kept + forced.appended
+    recovered.entries = recovered.entries[: len(forced.kept)]
+    recovered.entries.extend(StoredEntries(forced.appended))
     recovered.hard_state = forced.hard_state
     recovered.is_forced = True
     recovered.discarded_count = forced.discarded_count

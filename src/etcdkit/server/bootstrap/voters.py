@@ -13,7 +13,6 @@ Upstream: buildConfStateFromV3store (3.7).
 from __future__ import annotations
 
 from etcdkit.base.behavior import Behavior
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
 from etcdkit.state.members import ClusterMembership
@@ -32,14 +31,14 @@ def settle_voters(recovered: Recovered, backend: BucketStore, behavior: Behavior
     is_stale = not membership.has_voters_of(recovered.snapshot.conf_state)
     # A cluster of 3.5 may go on with the v2 API, so its v2 store is not made anew without need.
     if not behavior_of(read_cluster_version(backend)).has_v2_api:
-        is_stale = is_stale or any(entry.type == ENTRY_CONF_CHANGE for entry in applied)
+        is_stale = is_stale or bool(applied.conf_changes())
     if is_stale and not behavior.has_v2_api:
         last = applied[-1] if applied else recovered.snapshot
         recovered.snapshot = make_snapshot(
             lambda bucket: dict(backend.scan(bucket, b"", None)), index=last.index, term=last.term
         )
         recovered.is_snapshot_unsaved = True
-        del recovered.entries[: len(applied)]
+        recovered.entries = recovered.entries[len(applied) :]
         recovered.v2store.recovery(recovered.snapshot.data)
         membership.recover()
     membership.check_voters(recovered.snapshot.conf_state)

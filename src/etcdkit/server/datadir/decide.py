@@ -22,7 +22,7 @@ from enum import StrEnum
 from typing import Final
 
 from etcdkit.pb.raft_pb2 import ConfChange
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
+from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Snapshot
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, State
 from etcdkit.server.datadir.mismatch import find_mismatch
@@ -32,6 +32,7 @@ from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.members.versions import behavior_of
 from etcdkit.storage.rescue_command import rescue_advice
 from etcdkit.storage.schema import buckets, records
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 _UNUSABLE: Final = {State.LOCKED: Reason.LOCKED, State.TOO_NEW: Reason.TOO_NEW, State.UNREADABLE: Reason.UNREADABLE}
 
@@ -56,7 +57,7 @@ class Plan:
         """A database that upstream has sent can have a lower index than its snapshot."""
         return max(self.source.index, self.snapshot.index)
 
-    def entries_after(self, index: int) -> list[Entry]:
+    def entries_after(self, index: int) -> StoredEntries:
         log = self.facts.log
         assert index >= log.start.index
         return log.entries[index - log.start.index :]

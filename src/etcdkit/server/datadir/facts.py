@@ -9,12 +9,13 @@ from typing import Final
 
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.pb.raft_pb2 import ConfChange
-from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, HardState, Snapshot
+from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.server.datadir.layout import DataDir, Fingerprint
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.wal import WalSnapshot, reader
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # No leader has this term: the first election is for term 2.
 RESTORE_TERM: Final = 1
@@ -68,7 +69,7 @@ class LogFacts:
     recorded: list[WalSnapshot] = field(default_factory=list)  # the committed snapshots, oldest first
     snapshot: Snapshot = field(default_factory=Snapshot)  # the newest of them with a readable file
     start: WalSnapshot = field(default_factory=WalSnapshot)  # that one; the last, if the log lacks the entries between
-    entries: list[Entry] = field(default_factory=list)  # after `start`
+    entries: StoredEntries = field(default_factory=StoredEntries)  # after `start`
     as_read: reader.Log | None = None  # lets a start open the log without reading it again
 
     @property
@@ -102,7 +103,7 @@ class LogFacts:
         return None
 
     def find_member_ids(self) -> set[int]:
-        changes = [ConfChange.FromString(entry.data) for entry in self.entries if entry.type == ENTRY_CONF_CHANGE]
+        changes = [ConfChange.FromString(entry.data) for entry in self.entries.conf_changes()]
         return {self.member_id, *self.snapshot.conf_state.voters, *(change.node_id for change in changes)}
 
     def lacks_last_write(self, database: DatabaseFacts) -> bool:

@@ -23,7 +23,6 @@ from etcdkit.base import system
 from etcdkit.base.behavior import Behavior
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.invariant import StorageError
-from etcdkit.pb.raft_values import Entry
 from etcdkit.server.bootstrap.own_version import find_versions
 from etcdkit.server.datadir.decide import Plan
 from etcdkit.server.datadir.inspect import open_reader
@@ -38,6 +37,7 @@ from etcdkit.storage.schema import buckets, records
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.names import list_segments, select_segments
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 
 class Exported(NamedTuple):
@@ -78,7 +78,7 @@ def _export(plan: Plan, target: DataDir) -> Exported:
     return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1])
 
 
-def _copy_log(source: Path, target: Path, start: WalSnapshot) -> list[Entry]:
+def _copy_log(source: Path, target: Path, start: WalSnapshot) -> StoredEntries:
     """Copy the segments after `start`, and repair the end of the copy as a member's start does. Return the entries."""
     temporary = target.with_name(target.name + ".copy")
     files.make_directory(os.fspath(temporary))

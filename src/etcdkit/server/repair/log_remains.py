@@ -12,16 +12,14 @@ too. So an entry before a gap stays only if it was committed, or if the leader t
 from __future__ import annotations
 
 import os
-import re
 from dataclasses import dataclass, field
-from typing import Final
 
 import google_crc32c
 
 from etcdkit.base.invariant import LogRefused, StorageError
 from etcdkit.pb.raft_values import Entry
-from etcdkit.storage.wal import files
-from etcdkit.storage.wal.frames import Frame, read_frame
+from etcdkit.storage.wal.file_bytes import FileBytes, Readable, has_only_zeros
+from etcdkit.storage.wal.frames import Frame, find_frame, read_frame
 from etcdkit.storage.wal.names import list_segments
 from etcdkit.storage.wal.record import (
     CRC,
@@ -36,16 +34,14 @@ from etcdkit.storage.wal.record import (
     decode_snapshot,
 )
 from etcdkit.storage.wal.segment import Segment
-
-_RECORD_BEGIN: Final = re.compile(rb"\x08[\x01-\x05]\x10")
-_NOT_ZERO: Final = re.compile(rb"[^\0]")
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 
 @dataclass(slots=True)
 class LogRemains:
     """What is left of a log."""
 
-    entries: list[Entry] = field(default_factory=list)  # Invariant: ascending; there may be gaps.
+    entries: StoredEntries = field(default_factory=StoredEntries)  # Invariant: ascending; there may be gaps.
     unverified: set[int] = field(default_factory=set)  # indexes of entries whose checksum could not be checked
     metadata: bytes = b""
     commit: int = 0  # the highest that the log records
@@ -55,17 +51,20 @@ class LogRemains:
     is_end_damaged: bool = False  # no entry follows the last damage: it is unknown what was lost there
     is_end_abrupt: bool = False  # it ends as after an interrupted write, or as a file that was cut off
 
-    def entries_after(self, index: int) -> list[Entry]:
-        return [entry for entry in self.entries if entry.index > index]
+    @property
+    def last_index(self) -> int:
+        return self.entries.last_id().raft_index
 
-    def run_after(self, index: int) -> list[Entry]:
+    def entries_after(self, index: int) -> StoredEntries:
+        return self.entries.select(lambda each: each > index)
+
+    def run_after(self, index: int) -> StoredEntries:
         """Return the verified entries that follow `index` without a gap."""
-        run: list[Entry] = []
-        for entry in self.entries_after(index):
-            if entry.index != index + len(run) + 1 or entry.index in self.unverified:
-                break
-            run.append(entry)
-        return run
+        later = self.entries_after(index)
+        for count, each in enumerate(later.indexes()):
+            if each != index + count + 1 or each in self.unverified:
+                return later[:count]
+        return later
 
     def reaches_from(self, index: int) -> int:
         """Return the index up to which no entry after `index` is missing."""
@@ -75,10 +74,10 @@ class LogRemains:
         self.faults.append(text)
         self.is_end_damaged = True
 
-    def add(self, record_type: int, payload: bytes, *, is_verified: bool = True) -> None:
-        """Take one record. Raise MalformedRecord."""
+    def add(self, record_type: int, payload: bytes, source: Readable, end: int, *, is_verified: bool = True) -> None:
+        """Take one record, whose payload ends at `end` in `source`. Raise MalformedRecord."""
         if record_type == ENTRY:
-            self._add_entry(decode_entry(payload), is_verified)
+            self._add_entry(decode_entry(payload), source, end, is_verified)
         elif not is_verified:
             return
         elif record_type == STATE:
@@ -89,26 +88,30 @@ class LogRemains:
         elif record_type == SNAPSHOT:
             snapshot = decode_snapshot(payload)
             self.snapshots.add((snapshot.term, snapshot.index))
-            if not any(entry.term >= snapshot.term for entry in self.entries[-1:]):
+            if self.entries.last_id().term < snapshot.term:
                 self._drop_unsettled(but_for_term=snapshot.term)  # it came from a leader, and replaced the log
 
-    def _add_entry(self, entry: Entry, is_verified: bool) -> None:
-        while self.entries and self.entries[-1].index >= entry.index:
-            self.unverified.discard(self.entries.pop().index)
-        if self.is_end_damaged or (self.entries and self.entries[-1].index + 1 < entry.index):
+    def _add_entry(self, entry: Entry, source: Readable, end: int, is_verified: bool) -> None:
+        while self.last_index >= entry.index:
+            self._drop_last()
+        if self.is_end_damaged or self.last_index + 1 < entry.index:
             self._drop_unsettled(but_for_term=entry.term)
         self.is_end_damaged = False
-        self.entries.append(entry)
+        self.entries.add(entry, source, end)
         if not is_verified:
             self.unverified.add(entry.index)
 
     def _settle(self) -> None:
         if self.entries and not self.is_end_damaged:
-            self.settled = max(self.settled, min(self.commit, self.entries[-1].index))
+            self.settled = max(self.settled, min(self.commit, self.last_index))
 
     def _drop_unsettled(self, *, but_for_term: int) -> None:
-        while self.entries and self.entries[-1].index > self.settled and self.entries[-1].term != but_for_term:
-            self.unverified.discard(self.entries.pop().index)
+        while self.last_index > self.settled and self.entries.last_id().term != but_for_term:
+            self._drop_last()
+
+    def _drop_last(self) -> None:
+        self.unverified.discard(self.last_index)
+        self.entries.truncate(len(self.entries) - 1)
 
 
 def read_remains(directory: str) -> LogRemains:
@@ -122,29 +125,19 @@ def read_remains(directory: str) -> LogRemains:
             crc = None
         path = os.path.join(directory, name.file_name())
         try:
-            data = _read(path)
-        except (OSError, StorageError) as error:
-            remains.add_fault(f"{path} cannot be read: {error}")
+            segment = Segment(FileBytes(path), path, chain_crc=crc, is_last=number == len(names) - 1)
+            crc = _read_segment(segment, remains)
+        except StorageError as error:
+            remains.add_fault(f"{path} cannot be read: {error.__cause__ or error}")
             crc = None
-            continue
-        segment = Segment(data, path, chain_crc=crc, is_last=number == len(names) - 1)
-        crc = _read_segment(segment, remains)
     return remains
-
-
-def _read(path: str) -> bytes:
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        return files.read_whole(descriptor, path)
-    finally:
-        os.close(descriptor)
 
 
 def _read_segment(segment: Segment, remains: LogRemains) -> int | None:
     """Read one segment; return the checksum at its end, None if that is unknown."""
     try:
-        for record_type, payload in segment.records():
-            remains.add(record_type, payload)
+        for record_type, payload, end in segment.records():
+            remains.add(record_type, payload, segment.data, end)
     except LogRefused as error:
         remains.add_fault(str(error))
     except MalformedRecord as error:
@@ -161,8 +154,7 @@ def _read_after_damage(segment: Segment, remains: LogRemains) -> int | None:
     data, position = segment.data, segment.end
     expected = [segment.crc]  # what the next record may continue; empty if that is lost
     is_in_damage = True
-    while _NOT_ZERO.search(data, position):
-        frame = read_frame(data, position)
+    while (frame := read_frame(data, position)) is not None or not has_only_zeros(data, position):
         if frame is not None and _take(data, frame, expected, remains):
             expected, position, is_in_damage = [frame.crc], frame.end, False
             continue
@@ -170,7 +162,7 @@ def _read_after_damage(segment: Segment, remains: LogRemains) -> int | None:
             remains.add_fault(str(segment.error(position, "another record cannot be read")))
             is_in_damage = True
         if frame is None:
-            expected, position = [], _find_frame(data, position + FRAME_HEAD_BYTES)
+            expected, position = [], find_frame(data, position + FRAME_HEAD_BYTES)
         else:  # Either its content is wrong, or its checksum.
             computed = [google_crc32c.extend(crc, frame.payload or b"") for crc in expected[:1]]
             expected, position = [frame.crc, *computed], frame.end
@@ -178,7 +170,7 @@ def _read_after_damage(segment: Segment, remains: LogRemains) -> int | None:
     return None if is_in_damage else expected[0]
 
 
-def _take(data: bytes, frame: Frame, expected: list[int], remains: LogRemains) -> bool:
+def _take(data: Readable, frame: Frame, expected: list[int], remains: LogRemains) -> bool:
     """Add a record unless it is damaged; return whether it was added."""
     if expected:
         is_sound = any(_continues(frame, crc) for crc in expected)
@@ -187,20 +179,10 @@ def _take(data: bytes, frame: Frame, expected: list[int], remains: LogRemains) -
         is_sound = following is None or _continues(following, frame.crc)
     if is_sound and frame.payload is not None:
         try:
-            remains.add(frame.type, frame.payload, is_verified=bool(expected))
+            remains.add(frame.type, frame.payload, data, frame.payload_end, is_verified=bool(expected))
         except MalformedRecord:
             return False
     return is_sound
-
-
-def _find_frame(data: bytes, position: int) -> int:
-    """Return the offset of the first complete frame at or after `position`; the size of `data` if there is none."""
-    while (match := _RECORD_BEGIN.search(data, position + FRAME_HEAD_BYTES)) is not None:
-        position = match.start() - FRAME_HEAD_BYTES
-        if not position & 7 and read_frame(data, position) is not None:
-            return position
-        position += 1
-    return len(data)
 
 
 def _continues(frame: Frame, crc: int) -> bool:

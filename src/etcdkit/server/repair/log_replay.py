@@ -28,8 +28,9 @@ from etcdkit.state.v2store import V2Store
 from etcdkit.state.v2store.user_content import has_user_content
 from etcdkit.storage.backend import Backend
 
-# Entries between two commits: what was not committed yet is in memory.
+# Entries, and their bytes, between two commits: what was not committed yet is in memory.
 COMMIT_ENTRIES: Final = 5000
+COMMIT_BYTES: Final = 8 << 20
 ELECTION_SECONDS: Final = 1.0
 _LAST_INDEX: Final = (1 << 63) - 1
 
@@ -91,6 +92,7 @@ class OfflineApplier:
         v2store = v2store or V2Store()
         prepare_backend(backend)
         self.backend = backend
+        self._uncommitted_bytes = 0
         self.lessor = Lessor(backend, ttl_seconds_min=minimum_ttl_seconds(ELECTION_SECONDS))
         self.store = Store(backend, self.lessor)
         self.store.restore()
@@ -112,7 +114,9 @@ class OfflineApplier:
             return self.applier.apply_conf_change(entry, lambda change: ConfState()).error
         while (outcome := self.applier.apply_entry(entry)) is None:
             continue  # it runs in slices
-        if entry.index % COMMIT_ENTRIES == 0:
+        self._uncommitted_bytes += len(entry.data)
+        if entry.index % COMMIT_ENTRIES == 0 or self._uncommitted_bytes > COMMIT_BYTES:
+            self._uncommitted_bytes = 0
             self.backend.flush()
         return outcome[1]
 

@@ -8,6 +8,7 @@ around the gap, byte for byte. No intact record is changed.
 from __future__ import annotations
 
 import shutil
+from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final
@@ -73,7 +74,7 @@ def _copy_records(source: Backend, target: Backend, until: Anchor) -> None:
             target.flush()
 
 
-def _replay(entries: list[Entry], past: Backend) -> int:
+def _replay(entries: Sequence[Entry], past: Backend) -> int:
     """Apply the entries that may write, and return the revision. None was refused, so each lease existed."""
     replay = OfflineApplier(past)
     for entry in entries:

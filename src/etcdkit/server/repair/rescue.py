@@ -15,6 +15,7 @@ and `uncertain` are empty, the files show no sign that an acknowledged write is 
 
 from __future__ import annotations
 
+import heapq
 import os
 import shutil
 import tempfile
@@ -58,6 +59,7 @@ from etcdkit.storage.backend.pages.file_format import is_lmdb
 from etcdkit.storage.backend.store_version import STORE_FILE
 from etcdkit.storage.bolt.reader import BoltReader
 from etcdkit.storage.schema import buckets, records
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # What decides whether a request is refused, apart from the keys; and the index at which the replay begins.
 _GUARDS: Final = (buckets.ALARM, buckets.AUTH, buckets.AUTH_ROLES, buckets.AUTH_USERS, buckets.LEASE, buckets.META)
@@ -182,7 +184,7 @@ class _Work:
         self._is_from_nothing = _is_from_nothing(facts, log)
         self._was_imported = bool(facts.log.id_file.import_digest)
         self._began_empty = facts.log.id_file.began_empty
-        self._log_end = log.entries[-1].index if log.entries else 0
+        self._log_end = log.last_index
         # The last entry that is known to be committed, and the last one that is known to have existed.
         self._committed = max(0, log.commit, *self._snapshot_indexes, *(state.index for state in states))
         self._end = max(self._committed, self._log_end)
@@ -253,8 +255,8 @@ class _Work:
     def _alignment(self) -> LogAlignment:
         return LogAlignment(self._verified(0), self._base, is_from_nothing=self._is_from_nothing)
 
-    def _verified(self, after: int) -> list[Entry]:
-        return [entry for entry in self._log.entries_after(after) if entry.index not in self._log.unverified]
+    def _verified(self, after: int) -> StoredEntries:
+        return self._log.entries.select(lambda index: index > after and index not in self._log.unverified)
 
     def _build(self, backend: Backend) -> None:
         base = self._base
@@ -337,16 +339,17 @@ class _Work:
         # Also one that the log does not record: a snapshot has committed entries only, and the record may be lost.
         snapshot = find_snapshot(self._data_dir, None)
         entries = self._verified(snapshot.index)
+        lost_v3: list[Entry] = []
         for first, last in self._find_holes(snapshot.index):
             if last > self._base.index or not self._alignment.are_v3_writes(first, last):
                 break
-            entries += [Entry(0, index) for index in range(first, last + 1)]
-        entries.sort(key=lambda entry: entry.index)
+            lost_v3 += [Entry(0, index) for index in range(first, last + 1)]
+        in_order = heapq.merge(entries, lost_v3, key=lambda entry: entry.index)
         # A restored member got its v2 keys with a snapshot, so its log does not have them.
         is_start_lost = snapshot.is_empty() and not self._is_from_nothing and self._log.reaches_from(0) > 0
         v2 = replay_v2(
             snapshot,
-            [] if is_start_lost and not self._apply_uncertain else entries,
+            [] if is_start_lost and not self._apply_uncertain else in_order,
             self._scratch / "v2",
             member_ids={member_id for state in self._states for member_id in state.member_ids},
             past_gaps=self._apply_uncertain,
@@ -385,7 +388,7 @@ class _Work:
 
     def _find_holes(self, after: int) -> list[tuple[int, int]]:
         """Return first and last index of each run of entries after `after` that the log does not have."""
-        indexes = [after, *(entry.index for entry in self._verified(after)), self._end + 1]
+        indexes = [after, *self._verified(after).indexes(), self._end + 1]
         return [(before + 1, behind - 1) for before, behind in pairwise(indexes) if behind > before + 1]
 
     def _name_lost_entries(self, after: int) -> None:

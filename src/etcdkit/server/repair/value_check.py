@@ -34,7 +34,7 @@ class _Puts:
         # By the digest of a put: its revision if no later entry was refused. 0 if the put is there twice.
         self.revisions: dict[bytes, int] = {}
         self.keys_without_value: set[bytes] = set()
-        for entry in reversed([each for each in log.entries if each.index <= state.index]):
+        for entry in reversed(log.entries.select(lambda index: index <= state.index)):
             if entry.index != self.after_index or entry.index in log.unverified:
                 break
             try:

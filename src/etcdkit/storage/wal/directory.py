@@ -14,6 +14,7 @@ from typing import Final
 
 from etcdkit.base import system
 from etcdkit.storage.wal import files
+from etcdkit.storage.wal.file_bytes import FileBytes, has_only_zeros
 from etcdkit.storage.wal.names import SegmentName
 
 FIRST_SEGMENT: Final = SegmentName(0, 0)
@@ -72,7 +73,7 @@ def _clear_temporary(temporary: str) -> None:
         path = os.path.join(temporary, FIRST_SEGMENT.file_name())
         fd = files.open_locked(path, os.O_RDWR)
         try:
-            if len(files.read_whole(fd, path).rstrip(b"\0")) <= HEAD_BYTES_MAX:
+            if has_only_zeros(FileBytes(path), HEAD_BYTES_MAX):
                 remove_segment(temporary, FIRST_SEGMENT, fd)
         finally:
             os.close(fd)

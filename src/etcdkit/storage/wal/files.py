@@ -13,7 +13,7 @@ import contextlib
 import errno
 import fcntl
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from etcdkit.base import files as base_files
 from etcdkit.base import system
@@ -81,22 +81,6 @@ def preallocate(fd: int, size_bytes: int) -> None:
         os.ftruncate(fd, size_bytes)
 
 
-def read_whole(fd: int, path: str) -> bytes:
-    """Return all bytes of an open file."""
-    with storage_errors(f"cannot read {path}"):
-        size = os.fstat(fd).st_size
-        parts: list[bytes] = []
-        position = 0
-        # One read returns at most 2 GiB, and the file may be shorter than fstat said.
-        while position < size:
-            part = os.pread(fd, size - position, position)
-            if not part:
-                break
-            parts.append(part)
-            position += len(part)
-    return parts[0] if len(parts) == 1 else b"".join(parts)
-
-
 def write_whole(fd: int, data: bytes, offset: int) -> None:
     """Write all of `data` at `offset`. A short write means that the disk is full, so it raises an error."""
     written = os.pwrite(fd, data, offset)
@@ -135,7 +119,7 @@ def sync_directory(path: str) -> None:
         base_files.sync_directory(path)
 
 
-def write_atomically(path: str, data: bytes) -> None:
+def write_atomically(path: str, data: bytes | Iterable[bytes]) -> None:
     """Create `path` with `data`: after a crash at any moment the file is absent (or the old one), or complete."""
     with storage_errors(f"cannot write {path}"):
         base_files.write_atomically(path, data)

@@ -18,6 +18,7 @@ import struct
 from typing import Final, NamedTuple
 
 from etcdkit.base.varint import decode_varint
+from etcdkit.storage.wal.file_bytes import Readable, read_pieces
 from etcdkit.storage.wal.record import (
     CRC,
     FRAME_HEAD_BYTES,
@@ -30,6 +31,9 @@ from etcdkit.storage.wal.record import (
     TYPE_NAMES,
     WRITE_NUMBER,
 )
+
+# Two tags of one byte, the type, two numbers of at most ten bytes, and one more tag.
+RECORD_HEAD_BYTES_MAX: Final = 24
 
 _LENGTH: Final = struct.Struct("<Q")
 _MALFORMED: Final = (0, 0, None)
@@ -44,16 +48,17 @@ class Frame(NamedTuple):
     payload: bytes | None  # None in crc records only
     marks: int
     end: int  # offset after it
+    payload_end: int  # the same without the padding
 
 
-def read_length(data: bytes, position: int) -> tuple[int, int, bool]:
+def read_length(data: Readable, position: int) -> tuple[int, int, bool]:
     """Return (length, marks, whether the padding agrees with it) of the frame that begins at `position`."""
-    field = _LENGTH.unpack_from(data, position)[0]
+    field = _LENGTH.unpack(data[position : position + FRAME_HEAD_BYTES])[0]
     length, top = field & LENGTH_MASK, field >> 56
     return length, (top & ~PAD_MASK) >> MARKS_SHIFT, top & PAD_MASK == PAD_TOP_BYTE[length & 7]
 
 
-def read_frame(data: bytes, position: int) -> Frame | None:
+def read_frame(data: Readable, position: int) -> Frame | None:
     """Return the frame at `position`, or None if there is no complete one. The caller must check the checksum."""
     if position + FRAME_HEAD_BYTES > len(data):
         return None
@@ -63,41 +68,42 @@ def read_frame(data: bytes, position: int) -> Frame | None:
     if not length or end > len(data) or not is_padded_well:
         return None
     crc, record_type, payload = split_record(data, start, length)
-    return Frame(record_type, crc, payload, marks, end) if record_type else None
+    return Frame(record_type, crc, payload, marks, end, start + length) if record_type else None
 
 
-def split_record(data: bytes, start: int, length: int) -> tuple[int, int, bytes | None]:
+def split_record(data: Readable, start: int, length: int) -> tuple[int, int, bytes | None]:
     """Return (crc, type, data) of a record; type 0 if it does not have exactly the format that etcd writes.
 
     Only crc records have no data.
     """
     end = start + length
+    head = data[start : start + RECORD_HEAD_BYTES_MAX]
     try:
-        record_type = data[start + 1]
-        if data[start] != 0x08 or data[start + 2] != 0x10 or record_type not in TYPE_NAMES:
+        record_type = head[1]
+        if head[0] != 0x08 or head[2] != 0x10 or record_type not in TYPE_NAMES:
             return _MALFORMED
-        record_crc, position = decode_varint(data, start + 3)
+        record_crc, position = decode_varint(head, 3)
         if length & 7 and any(data[end : end + 7 & ~7]):
             return _MALFORMED
         if record_type == CRC:
-            return (record_crc, CRC, None) if position == end else _MALFORMED
-        if data[position] != 0x1A:
+            return (record_crc, CRC, None) if position == length else _MALFORMED
+        if head[position] != 0x1A:
             return _MALFORMED
-        size, position = decode_varint(data, position + 1)
+        size, position = decode_varint(head, position + 1)
     except (IndexError, ValueError):
         return _MALFORMED
-    if position + size != end:
+    if position + size != length:
         return _MALFORMED
-    return record_crc, record_type, data[position:end]
+    return record_crc, record_type, data[start + position : end]
 
 
-def has_later_write(data: bytes, position: int, numbers: tuple[int, ...]) -> bool:
+def has_later_write(data: Readable, position: int, numbers: tuple[int, ...]) -> bool:
     """Return whether a record at or after `position` was written after the sync of the record lost before it.
 
     `numbers` are the write numbers that the lost record may have had.
     """
     previous: Frame | None = None
-    while (frame := _find_frame(data, position)) is not None:
+    while (frame := read_frame(data, find_frame(data, position))) is not None:
         number = frame.marks & WRITE_NUMBER
         if number not in numbers:
             return True
@@ -108,11 +114,15 @@ def has_later_write(data: bytes, position: int, numbers: tuple[int, ...]) -> boo
     return False
 
 
-def _find_frame(data: bytes, position: int) -> Frame | None:
-    """Return the first complete frame at or after `position`; frames begin at multiples of eight."""
-    while (match := _RECORD_BEGIN.search(data, position + FRAME_HEAD_BYTES)) is not None:
-        position = match.start() - FRAME_HEAD_BYTES
-        if not position & 7 and (frame := read_frame(data, position)) is not None:
-            return frame
-        position += 1
-    return None
+def find_frame(data: Readable, position: int) -> int:
+    """Return the offset of the first complete frame at or after `position`; the size of `data` if there is none."""
+    position = position + 7 & ~7  # frames begin at multiples of eight, so no piece ends inside the pattern
+    if read_frame(data, position) is not None:
+        return position
+    for piece in read_pieces(data, position + FRAME_HEAD_BYTES):
+        for match in _RECORD_BEGIN.finditer(piece):
+            found = position + match.start()
+            if not found & 7 and read_frame(data, found) is not None:
+                return found
+        position += len(piece)
+    return len(data)

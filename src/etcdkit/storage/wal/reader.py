@@ -17,6 +17,7 @@ from etcdkit.base import system
 from etcdkit.base.disk_space import check_room, reserve_for
 from etcdkit.base.invariant import LogRefused, StorageError, TooNew
 from etcdkit.storage.wal import files
+from etcdkit.storage.wal.file_bytes import FileBytes, Readable, read_pieces
 from etcdkit.storage.wal.names import SegmentName, check_sequence, list_segments, select_segments
 from etcdkit.storage.wal.record import (
     SNAPSHOT,
@@ -38,15 +39,7 @@ class SegmentBytes(NamedTuple):
 
     name: str
     sequence: int
-    data: bytes
-
-
-class OpenFile(NamedTuple):
-    """One segment that the caller holds open."""
-
-    path: str
-    sequence: int
-    fd: int
+    data: Readable
 
 
 class Log(NamedTuple):
@@ -60,12 +53,6 @@ class Log(NamedTuple):
     is_torn: bool
 
 
-def read_log(start: WalSnapshot, segments: list[OpenFile]) -> Log:
-    """Read files that the caller holds open and locked."""
-    loaded = (SegmentBytes(path, sequence, files.read_whole(fd, path)) for path, sequence, fd in segments)
-    return replay_segments(start, loaded, len(segments))
-
-
 def replay_segments(start: WalSnapshot, segments: Iterable[SegmentBytes], count: int) -> Log:
     """Return the contents of `count` segments. Raise LogRefused if they are damaged. No file is changed."""
     replay = Replay(start)
@@ -76,9 +63,9 @@ def replay_segments(start: WalSnapshot, segments: Iterable[SegmentBytes], count:
         # The checksum of the first segment (sequence 0) always starts from zero.
         known_crc = 0 if not sequence else chain_crc
         segment = Segment(data, name, chain_crc=known_crc, is_last=number == count)
-        for record_type, payload in segment.records():
+        for record_type, payload, end in segment.records():
             try:
-                add(record_type, payload)
+                add(record_type, payload, data, end)
             except MalformedRecord as fault:
                 raise _refuse_record(segment, payload, fault) from fault
         chain_crc = segment.crc
@@ -120,7 +107,7 @@ def committed_snapshots(segments: Iterable[SegmentBytes], count: int) -> list[Wa
     for number, (path, sequence, data) in enumerate(segments, 1):
         known_crc = 0 if not sequence else chain_crc
         segment = Segment(data, path, chain_crc=known_crc, is_last=number == count)
-        for record_type, payload in segment.records():
+        for record_type, payload, _ in segment.records():
             try:
                 if record_type == SNAPSHOT:
                     snapshots.append(decode_snapshot(payload))
@@ -149,10 +136,10 @@ def _refuse_record(segment: Segment, payload: bytes, fault: MalformedRecord) -> 
 
 def repair(path: str, fd: int, end: int) -> None:
     """Cut off the torn tail. The original is kept as `.broken` if the disk has room, and the rest is synced."""
-    original, outcome = files.read_whole(fd, path), f"kept as {path}.broken"
+    original, outcome = FileBytes(path), f"kept as {path}.broken"
     try:
         check_room(path, len(original), reserve_bytes=reserve_for(len(original)))
-        files.write_atomically(path + ".broken", original)
+        files.write_atomically(path + ".broken", read_pieces(original))
     except (OSError, StorageError) as error:
         # Nothing in a torn tail was acknowledged, so the member need not wait for room.
         files.remove_if_exists(path + ".broken.tmp")
@@ -164,12 +151,6 @@ def repair(path: str, fd: int, end: int) -> None:
 
 
 def _load(directory: str, names: list[SegmentName]) -> Iterator[SegmentBytes]:
-    """Yield the segments one by one, so that only one is in memory."""
     for name in names:
         path = os.path.join(directory, name.file_name())
-        with files.storage_errors(f"wal: cannot open {path}"):
-            fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            yield SegmentBytes(path, name.sequence, files.read_whole(fd, path))
-        finally:
-            os.close(fd)
+        yield SegmentBytes(path, name.sequence, FileBytes(path))

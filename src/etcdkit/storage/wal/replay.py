@@ -21,6 +21,7 @@ Upstream: WAL.ReadAll in server/wal/wal.go, which checks only the metadata and f
 from __future__ import annotations
 
 from etcdkit.pb.raft_values import Entry, HardState
+from etcdkit.storage.wal.file_bytes import Readable
 from etcdkit.storage.wal.record import (
     ENTRY,
     METADATA,
@@ -31,6 +32,7 @@ from etcdkit.storage.wal.record import (
     decode_hard_state,
     decode_snapshot,
 )
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 
 class WalContents:
@@ -38,7 +40,7 @@ class WalContents:
 
     __slots__ = ("metadata", "hard_state", "entries")
 
-    def __init__(self, metadata: bytes, hard_state: HardState, entries: list[Entry]) -> None:
+    def __init__(self, metadata: bytes, hard_state: HardState, entries: StoredEntries) -> None:
         self.metadata = metadata
         self.hard_state = hard_state
         self.entries = entries
@@ -63,7 +65,7 @@ class Replay:
         "last_term",
         "last_saved_index",
         "_received",
-        "_low_terms",
+        "_terms",
         "_is_matched",
     )
 
@@ -71,18 +73,18 @@ class Replay:
         self.start = start
         self.metadata: bytes | None = None
         self.hard_state = HardState()
-        self.entries: list[Entry] = []
+        self.entries = StoredEntries()
         self.last_index: int | None = None
         self.last_term = 0
         self.last_saved_index = 0  # of the newest entry or snapshot record: the next segment is named after it
         self._received: WalSnapshot | None = None  # a snapshot record that has not taken effect yet
-        self._low_terms: dict[int, int] = {}  # index -> term of entries up to the start; some may be stale
+        self._terms: list[tuple[int, int]] = []  # (first index, term), ascending; also of entries before the start
         self._is_matched = False
 
-    def add(self, record_type: int, data: bytes) -> None:
-        """Apply one record. Raise MalformedRecord if it contradicts earlier records."""
+    def add(self, record_type: int, data: bytes, source: Readable, end: int) -> None:
+        """Apply one record, whose data ends at `end` in `source`. Raise MalformedRecord if it contradicts others."""
         if record_type == ENTRY:
-            self._add_entry(decode_entry(data))
+            self._add_entry(decode_entry(data), source, end)
         elif record_type == STATE:
             self._add_hard_state(decode_hard_state(data))
         elif record_type == METADATA:
@@ -104,7 +106,7 @@ class Replay:
             raise MalformedRecord(f"commit {commit} is beyond the last entry {last_index}")
         return WalContents(self.metadata, self.hard_state, self.entries)
 
-    def _add_entry(self, entry: Entry) -> None:
+    def _add_entry(self, entry: Entry, source: Readable, end: int) -> None:
         index = entry.index
         if self._received is not None:
             self._settle_received(index)
@@ -120,9 +122,9 @@ class Replay:
         if index <= self.hard_state.commit:
             raise MalformedRecord(f"entry {index} is written again, but {self.hard_state.commit} was committed")
         if index > self.start.index:
-            self.entries.append(entry)
-        else:
-            self._low_terms[index] = entry.term
+            self.entries.add(entry, source, end)
+        if not self._terms or self._terms[-1][1] != entry.term:
+            self._terms.append((index, entry.term))
         self.last_index = self.last_saved_index = index
         self.last_term = entry.term
 
@@ -135,7 +137,9 @@ class Replay:
         previous_term = self._find_term(index - 1) or 0
         if entry.term < previous_term:
             raise MalformedRecord(f"entry {index} has term {entry.term}, the one before {previous_term}")
-        del self.entries[max(0, index - self.start.index - 1) :]
+        self.entries.truncate(max(0, index - self.start.index - 1))
+        while self._terms and self._terms[-1][0] >= index:
+            self._terms.pop()
 
     def _settle_received(self, index: int) -> None:
         """Decide whether the record of a received snapshot takes effect: an entry at `index` follows it."""
@@ -147,14 +151,14 @@ class Replay:
 
     def _begin_after_start(self) -> None:
         """Begin after the snapshot if this is the first position; `finish` checks that the snapshot is recorded."""
-        if self.start.index and self.last_index == 0 and not self._low_terms and not self.hard_state.commit:
+        if self.start.index and self.last_index == 0 and not self._terms and not self.hard_state.commit:
             self._go_on_after(self.start)
 
     def _go_on_after(self, snapshot: WalSnapshot) -> None:
         self.last_index = snapshot.index
         self.last_term = snapshot.term
-        self._low_terms = {snapshot.index: snapshot.term}
-        self.entries.clear()
+        self._terms = [(snapshot.index, snapshot.term)]
+        self.entries.truncate(0)
 
     def _add_hard_state(self, state: HardState) -> None:
         known = self.hard_state
@@ -193,7 +197,4 @@ class Replay:
         """Return the term of the entry at `index`, or None if the log is not known to hold it."""
         if self.last_index is None or index > self.last_index:
             return None
-        position = index - self.start.index - 1
-        if position < 0:
-            return self._low_terms.get(index)
-        return self.entries[position].term if position < len(self.entries) else None
+        return next((term for first_index, term in reversed(self._terms) if first_index <= index), None)

@@ -10,7 +10,7 @@ There are three cases:
     write was not synced and so never acknowledged, and the log may continue without it;
   * damaged: everything else raises LogRefused with file and offset. A shorter log would lose acknowledged writes.
 
-A length from the file is compared with the available bytes before anything is allocated.
+The file is read in pieces. A length from it is checked before anything is allocated.
 
 Upstream: server/wal/decoder.go, which treats every wrong checksum with a sector of zeros as torn.
 """
@@ -25,7 +25,15 @@ import google_crc32c
 
 from etcdkit.base.invariant import LogRefused
 from etcdkit.base.varint import decode_varint
-from etcdkit.storage.wal.frames import has_later_write, read_frame, read_length, split_record
+from etcdkit.storage.wal.file_bytes import PIECE_BYTES, Readable, has_only_zeros
+from etcdkit.storage.wal.frames import (
+    RECORD_HEAD_BYTES_MAX,
+    Frame,
+    has_later_write,
+    read_frame,
+    read_length,
+    split_record,
+)
 from etcdkit.storage.wal.record import (
     CRC,
     DATA_TYPES,
@@ -45,14 +53,11 @@ from etcdkit.storage.wal.record import (
 
 # A disk writes a sector completely or not at all.
 SECTOR_BYTES: Final = 512
-_ZERO_CHUNK: Final = bytes(1 << 20)
 
 # The polynomial of CRC32C, lowest power first.
 _CASTAGNOLI: Final = 0x82F63B78
 
 _LENGTH: Final = struct.Struct("<Q")
-# Two tags of one byte, the type, two numbers of at most ten bytes, and one more tag.
-_RECORD_HEAD_BYTES_MAX: Final = 24
 
 
 class Segment:
@@ -65,7 +70,7 @@ class Segment:
 
     __slots__ = ("data", "name", "crc", "end", "is_last", "is_torn", "_chain_crc", "_last_flags")
 
-    def __init__(self, data: bytes, name: str, *, chain_crc: int | None, is_last: bool) -> None:
+    def __init__(self, data: Readable, name: str, *, chain_crc: int | None, is_last: bool) -> None:
         self.data = data
         self.name = name
         self.is_last = is_last
@@ -75,16 +80,38 @@ class Segment:
         self._chain_crc = chain_crc
         self._last_flags = 0  # the top byte of the last good record's length field
 
-    def records(self) -> Iterator[tuple[int, bytes]]:
-        """Yield (type, data) of every record except the crc record at the head."""
-        data = self.data
+    def records(self) -> Iterator[tuple[int, bytes, int]]:
+        """Yield (type, data, offset after the data) of every record except the crc record at the head."""
+        self.end = self._read_head()
+        while True:
+            while (frame := self._read_next()) is not None:  # this record may be larger than a piece
+                self.crc, self._last_flags = frame.crc, frame.marks << MARKS_SHIFT
+                yield frame.type, frame.payload or b"", frame.payload_end
+                yield from self._read_piece(frame.end)
+            try:
+                self._judge_end()
+                return
+            except LogRefused:
+                if self._read_next() is None:  # otherwise a running member has appended to the file meanwhile
+                    raise
+
+    def _read_next(self) -> Frame | None:
+        """Return the record at `self.end`, if it is good."""
+        frame = read_frame(self.data, self.end)
+        if frame is None or frame.payload is None or google_crc32c.extend(self.crc, frame.payload) != frame.crc:
+            return None
+        return frame
+
+    def _read_piece(self, offset: int) -> Iterator[tuple[int, bytes, int]]:
+        """Yield the good records that are completely inside the piece at `offset`."""
+        data = self.data[offset : offset + PIECE_BYTES]
         size = len(data)
         unpack = _LENGTH.unpack_from
         extend = google_crc32c.extend
-        position = self._read_head()
+        position = 0
         crc = self.crc
         while True:
-            self.end = position
+            self.end = offset + position
             if position + FRAME_HEAD_BYTES > size:
                 break
             length = unpack(data, position)[0]
@@ -116,7 +143,7 @@ class Segment:
                 ):
                     self.crc = crc = next_crc
                     self._last_flags = flags
-                    yield data[start + 1], payload
+                    yield data[start + 1], payload, offset + end
                     continue
             record_crc, record_type, slow_payload = split_record(data, start, length)
             if slow_payload is None:
@@ -126,8 +153,7 @@ class Segment:
                 break
             self.crc = crc = next_crc
             self._last_flags = flags
-            yield record_type, slow_payload
-        self._judge_end()
+            yield record_type, slow_payload, offset + end
 
     def _read_head(self) -> int:
         """Read the crc record, which holds the checksum to continue from; return the offset after it."""
@@ -156,7 +182,7 @@ class Segment:
             reason = self._find_fault(position)
             behind = self._find_torn_end(position)
         else:
-            if not _has_bytes(data, position, len(data)):
+            if has_only_zeros(data, position):
                 return
             reason = "a zero length is followed by other things than zeros"
             behind = None if any(data[position : _next_sector(position + 1)]) else position
@@ -177,7 +203,7 @@ class Segment:
         if not length:
             return has_later_write(data, behind, (0, next_write_number(self.marks)))
         if marks & LAST_OF_WRITE:
-            return _has_bytes(data, behind, len(data))
+            return not has_only_zeros(data, behind)
         return has_later_write(data, behind, (marks,))
 
     def _find_fault(self, position: int) -> str:
@@ -208,7 +234,8 @@ class Segment:
         start = position + FRAME_HEAD_BYTES
         frame_end = start + length + 7 & ~7
         hole = _find_zero_sector(data, start, min(frame_end, size))
-        if not _agrees(data[start : size if hole is None else hole], length):
+        visible_end = min(start + RECORD_HEAD_BYTES_MAX, size if hole is None else hole)
+        if not _agrees(data[start:visible_end], length):
             return None
         if frame_end > size:
             return size
@@ -238,7 +265,7 @@ def _next_sector(position: int) -> int:
     return -(-position // SECTOR_BYTES) * SECTOR_BYTES
 
 
-def _find_zero_sector(data: bytes, start: int, end: int) -> int | None:
+def _find_zero_sector(data: Readable, start: int, end: int) -> int | None:
     """Return the offset of the first all-zero sector that begins in [start, end); sectors are aligned to the file."""
     for sector in range(_next_sector(start), end, SECTOR_BYTES):
         if not any(data[sector : sector + SECTOR_BYTES]):
@@ -265,7 +292,7 @@ def _agrees(visible: bytes, length: int) -> bool:
         return True
     except ValueError:
         # Either the number is cut off, which is valid, or it has more than ten bytes, which is not.
-        return len(visible) < _RECORD_HEAD_BYTES_MAX
+        return len(visible) < RECORD_HEAD_BYTES_MAX
     return position + size == length
 
 
@@ -283,12 +310,3 @@ def _find_flip(difference: int, size: int) -> int | None:
             return 1 + bit // 8
         effect = effect >> 1 ^ (_CASTAGNOLI if effect & 1 else 0)
     return None
-
-
-def _has_bytes(data: bytes, start: int, end: int) -> bool:
-    """Return whether [start, end) contains anything but zeros, without a copy of a whole tail of 64 MB."""
-    for position in range(start, end, len(_ZERO_CHUNK)):
-        chunk = data[position : min(position + len(_ZERO_CHUNK), end)]
-        if chunk != _ZERO_CHUNK[: len(chunk)]:
-            return True
-    return False

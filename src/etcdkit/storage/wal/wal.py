@@ -134,10 +134,9 @@ class Wal:
         directory = os.path.abspath(directory)
         segments = _lock_segments(directory, select_segments(directory, list_segments(directory), start.index))
         try:
-            opened = [reader.OpenFile(_path(directory, s.name), s.name.sequence, s.fd) for s in segments]
-            log = reader.read_log(start, opened) if as_read is None else as_read
+            log = reader.read_unlocked(directory, start) if as_read is None else as_read
             if log.is_torn:
-                reader.repair(opened[-1].path, opened[-1].fd, log.end)
+                reader.repair(_path(directory, segments[-1].name), segments[-1].fd, log.end)
             for leftover in SPARE_NAMES:
                 files.remove_if_exists(os.path.join(directory, leftover))
         except BaseException:

@@ -57,7 +57,7 @@ def test_preallocated_bytes_are_zeros_on_disk(tmp_path: Path) -> None:
     fd = os.open(tmp_path / "file", os.O_RDWR | os.O_CREAT)
     files.preallocate(fd, 1 << 20)
     assert os.fstat(fd).st_blocks * 512 >= 1 << 20
-    assert files.read_whole(fd, "file") == bytes(1 << 20)
+    assert os.pread(fd, 2 << 20, 0) == bytes(1 << 20)
     os.close(fd)
 
 

@@ -15,10 +15,11 @@ def replayed(*records: Said, start: WalSnapshot | None = None) -> WalContents:
     replay = Replay(start or WalSnapshot())
     for item in records:
         if isinstance(item, bytes):
-            replay.add(METADATA, item)
+            replay.add(METADATA, item, item, len(item))
         else:
             kind = ENTRY if isinstance(item, Entry) else STATE if isinstance(item, HardState) else SNAPSHOT
-            replay.add(kind, item.encode())
+            data = item.encode()
+            replay.add(kind, data, data, len(data))
     return replay.finish()
 
 
