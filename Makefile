@@ -24,7 +24,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak compare campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -112,6 +112,9 @@ soak: dev             ## a cluster that grows old under load, for MINUTES (defau
 	$(if $(filter upgrade,$(FORM)),ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))") \
 	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
 	.venv/bin/python -m pytest -s -rs tests/soak/test_soak.py $(ARGS)
+
+compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
+	.venv/bin/python -m tests.compare --previous=$(or $(PREVIOUS),$(RELEASE_0_5_0)) --candidate=$(CANDIDATE) $(ARGS)
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
 	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \

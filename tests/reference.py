@@ -23,7 +23,7 @@ import signal
 import ssl
 import subprocess
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
@@ -113,6 +113,10 @@ class ForkedEtcd(Process):
                 raise subprocess.TimeoutExpired("etcd", timeout or 0.0)
             time.sleep(0.005)
         return code
+
+
+# Starts a command, with a log, through the launcher of another release or environment.
+Fork = Callable[[Sequence[str], Path], ForkedEtcd]
 
 
 class RunningEtcd:
@@ -223,6 +227,7 @@ def start_reference_etcd(
     wait: bool = True,
     is_forked: bool = True,
     launcher: Sequence[str] = (),
+    fork: Fork | None = None,
 ) -> RunningEtcd:
     """Start a real etcd on loopback and wait until it is healthy.
 
@@ -249,7 +254,9 @@ def start_reference_etcd(
         ]
         log_path = tmp_path / f"{name}.log"
         process: subprocess.Popen[bytes] | ForkedEtcd
-        if is_forked and executable == ours_binary("etcd") and not environment and not launcher:
+        if fork:
+            process = fork(command, log_path)
+        elif is_forked and executable == ours_binary("etcd") and not environment and not launcher:
             process = ForkedEtcd(command, log_path)
         else:
             with log_path.open("ab") as log:

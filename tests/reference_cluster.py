@@ -35,6 +35,7 @@ from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.patient_client import patient_client
 from tests.reference import (
     START_ATTEMPTS_MAX,
+    Fork,
     RunningEtcd,
     clean_environment,
     free_port,
@@ -103,6 +104,7 @@ class ClusterMember:
             environment=cluster.environment,
             wait=wait,
             launcher=self.memory.launcher if self.memory else (),
+            fork=cluster.fork,
         )
         if self.memory:
             self.memory.follow(self.running.pid)
@@ -145,6 +147,7 @@ class RunningCluster:
         self.tls = tls
         self.scheme = "https" if tls else "http"
         self.environment = environment
+        self.fork: Fork | None = None
         # Of every member, whatever its own flags are. The usual cost makes each login take a tenth of a second.
         self.access_flags = [*(tls.flags if tls else ()), *(["--bcrypt-cost=4"] if password else ())]
         self.password = ""  # of root, once authentication is on
@@ -355,6 +358,7 @@ def start_reference_cluster(
     small_disk: tuple[str, int] | None = None,
     memory_bytes: int = 0,
     disk_bytes: int = 0,
+    fork: Fork | None = None,
 ) -> RunningCluster:
     """Start a new cluster and wait until every member serves.
 
@@ -370,6 +374,7 @@ def start_reference_cluster(
     """
     chosen = make_tls(tmp_path) if tls is True else tls or None
     cluster = RunningCluster(tmp_path, token=cluster_token, tls=chosen, password=password, environment=environment)
+    cluster.fork = fork
     flags = [STEADY_FLAG, *flags] if steady else flags
     programs = [
         (binaries[at] if at < len(binaries) else None, [*flags, *(own_flags[at] if own_flags else ())])

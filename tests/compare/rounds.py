@@ -1,0 +1,101 @@
+"""Runs one scenario on both releases, round after round, until there is a verdict."""
+
+import asyncio
+import logging
+import shutil
+import traceback
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from tests.compare.cluster import Trial
+from tests.compare.scenarios import SCENARIOS, find_reasons
+from tests.compare.verdict import NEVER, Round, judge
+from tests.patience import PATIENCE_SECONDS
+
+# Later rounds wait twice as long, to tell a slow recovery from none.
+LIMIT_SECONDS = 20
+
+
+@dataclass
+class Release:
+    programs: Path
+    version: str
+
+
+async def run_trial(scenario, trial):
+    trial.folder.mkdir(parents=True)
+    try:
+        await asyncio.wait_for(scenario(trial), 2 * PATIENCE_SECONDS)
+    except* (Exception, pytest.skip.Exception) as errors:
+        (trial.folder / "error.log").write_text(traceback.format_exc())
+        error = errors
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        trial.outcome.error = f"{type(error).__name__}: {error}".splitlines()[0]
+    return trial.outcome
+
+
+async def run_round(scenario, trials):
+    return Round(*await asyncio.gather(*(run_trial(scenario, trial) for trial in trials)))
+
+
+def compare(name, previous, candidate, run_folder):
+    """Return the verdict and its report. The logs stay below `run_folder`, and the data, too, unless it passes."""
+    logging.getLogger("etcdkit.client").setLevel("ERROR")  # it warns of each failed call
+    folder, rounds, reasons = run_folder / name, [], {}
+    while (verdict := judge(rounds, reasons)) is None:
+        limit_seconds = 2 * LIMIT_SECONDS if rounds else LIMIT_SECONDS
+        trials = [
+            Trial(release.programs, run_folder, folder / f"{len(rounds) + 1}-{side}", limit_seconds)
+            for side, release in (("previous", previous), ("candidate", candidate))
+        ]
+        rounds.append(asyncio.run(run_round(SCENARIOS[name], trials)))
+        reasons |= find_reasons(previous.version, name, rounds[-1].previous.waits)
+        waits = dict.fromkeys(wait for each in rounds for wait in each.previous.waits)
+        (folder / "waits.txt").write_text("".join(describe(wait, rounds) + "\n" for wait in waits))
+    if verdict.passes:
+        for data in list(folder.glob("*/*/")):
+            shutil.rmtree(data)
+    return verdict, "\n         ".join(report(name, verdict, rounds, reasons))
+
+
+def report(name, verdict, rounds, reasons):
+    last = rounds[-1]
+    yield f"{verdict.word:8} {name:56} {summarize(last.previous)} -> {summarize(last.candidate)}"
+    harms = {harm for each in rounds for harm in each.candidate.harms}
+    longer = rounds[0].longer_waits() if rounds[0].is_complete else ()
+    for finding in sorted({*verdict.findings, *harms, *longer}):
+        yield describe(finding, rounds)
+    yield from sorted({reasons[finding] for finding in verdict.findings if finding in reasons})
+    for number, each in enumerate(rounds, 1):
+        for side, outcome in vars(each).items():
+            if outcome.error:
+                yield f"round {number}, {side}: {outcome.error}"
+
+
+def format_wait(seconds):
+    return "never" if seconds == NEVER else f"{seconds:.1f}"
+
+
+def summarize(outcome):
+    """Return the longest wait of each phase."""
+    longest = {}
+    for name, seconds in outcome.waits.items():
+        phase = name.partition(":")[0]
+        longest[phase] = max(seconds, longest.get(phase, 0))
+    return "/".join(map(format_wait, longest.values())) or "-"
+
+
+def describe(finding, rounds):
+    """Return a wait or a harm with its value in each round."""
+
+    def value(outcome):
+        if finding in outcome.waits:
+            return format_wait(outcome.waits[finding])
+        return "yes" if finding in outcome.harms else "-"
+
+    previous = " ".join(value(each.previous) for each in rounds)
+    candidate = " ".join(value(each.candidate) for each in rounds)
+    return f"{finding}: {previous} -> {candidate}"
