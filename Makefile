@@ -17,7 +17,8 @@ NEWEST_TESTS = $(UNIT_TESTS) tests/unit/transport/tls/test_verdicts.py
 # Between them they use every library that the product depends on.
 LIBRARY_TESTS = $(addprefix tests/unit/, api/ops/test_app.py api/gateway state/auth server/metrics embed/discovery \
 	storage/backend/test_backend.py storage/wal/test_record.py transport/tls transport/http1/test_server.py \
-	embed/test_self_signed.py embed/settings/test_config_file.py transport/test_http2_client.py) \
+	embed/test_self_signed.py embed/settings/test_config_file.py transport/test_http2_client.py \
+	pb state/request cli/common/test_printers.py client/rpc/test_outages.py) \
 	$(addprefix tests/compat/, monitoring/test_ops_real.py monitoring/test_slow_log_real.py \
 	api/test_gateway_streams_real.py::test_web_sockets)
 V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_watch_real.py api/test_lease_real.py \
