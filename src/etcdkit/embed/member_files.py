@@ -17,6 +17,7 @@ from etcdkit.server.datadir.decide import Plan
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
+from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder
 
@@ -28,6 +29,8 @@ def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable
         StoreFolder(plan.facts.data_dir.db, is_checked=True),
         batch_interval_seconds=config.batch_interval_seconds,
         batch_limit=config.batch_limit,
+        # Three times this size can be in memory: the live buffer, the frozen one, and LMDB's changed pages.
+        congested_bytes=min(CONGESTED_BYTES, config.budget_bytes // 4),
         map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
         wake=wake,
     )

@@ -28,7 +28,7 @@ import lmdb
 
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.checksums.scrub import scrub_steps
-from etcdkit.storage.backend.committer import Committer
+from etcdkit.storage.backend.committer import CONGESTED_BYTES, Committer
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.deletion_budget import DeletionBudget
 from etcdkit.storage.backend.hashing import HashJob
@@ -59,6 +59,7 @@ class Backend(Layers):
         *,
         batch_interval_seconds: float,
         batch_limit: int,
+        congested_bytes: int,
         map_size: int,
         wake: Callable[[], None] | None,
     ) -> None:
@@ -75,6 +76,7 @@ class Backend(Layers):
             self._cleanup,
             batch_interval_seconds=batch_interval_seconds,
             batch_limit=batch_limit,
+            congested_bytes=congested_bytes,
         )
         self._deletions = DeletionBudget(self, self._committer)
         self._next_reader_check = 0.0
@@ -87,6 +89,7 @@ class Backend(Layers):
         *,
         batch_interval_seconds: float = 0.1,
         batch_limit: int = 10_000,
+        congested_bytes: int = CONGESTED_BYTES,
         map_size: int = MAP_BYTES,
         wake: Callable[[], None] | None = None,
     ) -> Backend:
@@ -100,6 +103,7 @@ class Backend(Layers):
                 version,
                 batch_interval_seconds=batch_interval_seconds,
                 batch_limit=batch_limit,
+                congested_bytes=congested_bytes,
                 map_size=map_size,
                 wake=wake,
             )

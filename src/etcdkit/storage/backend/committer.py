@@ -2,7 +2,7 @@
 
 Rules
   * A buffer is frozen only at a boundary: right after end_entry (or end_batch), when it holds no effect of a
-    half-applied entry. It is frozen every `batch_interval_seconds`, at `batch_limit` operations, or at 16 MiB.
+    half-applied entry. It is frozen every `batch_interval_seconds`, at `batch_limit` operations, or when it is large.
   * One commit is in flight at a time. None begins while a background job holds commits back, unless that job asks.
   * The map cannot grow under a view. While it waits, callers delay new views; before it is full, apply pauses.
 """
@@ -22,14 +22,12 @@ from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
 
-# A buffer of this size is frozen at once: this limits the size of one commit.
-FREEZE_BYTES: Final = 16 * 1024 * 1024
 # If a commit is in flight and the live buffer has this size, apply must pause: this limits the memory.
 CONGESTED_BYTES: Final = 64 * 1024 * 1024
+# A buffer with this share of that size is frozen at once: this limits the size of one commit.
+FREEZE_SHARE: Final = 0.25
 # Ten commits a second: enough for several minutes between two scrapes of the metrics.
 COMMIT_DURATIONS_MAX: Final = 4096
-
-assert FREEZE_BYTES < CONGESTED_BYTES
 
 
 class Committer:
@@ -44,6 +42,7 @@ class Committer:
         *,
         batch_interval_seconds: float,
         batch_limit: int,
+        congested_bytes: int,
     ) -> None:
         self._layers = layers
         self._worker = worker
@@ -51,6 +50,8 @@ class Committer:
         self._cleanup = cleanup
         self._batch_interval_seconds = batch_interval_seconds
         self._batch_limit = batch_limit
+        self._congested_bytes = congested_bytes
+        self._freeze_bytes = int(FREEZE_SHARE * congested_bytes)
         self._commit: Commit | None = None
         self._commit_began = 0.0
         self._dirty_since: float | None = None
@@ -74,12 +75,12 @@ class Committer:
         return self._commit is not None and (not self._commit.needs_thread() or self._worker.is_done())
 
     def is_buffer_full(self) -> bool:
-        return self._layers.live_ops >= self._batch_limit or self._layers.live_bytes >= FREEZE_BYTES
+        return self._layers.live_ops >= self._batch_limit or self._layers.live_bytes >= self._freeze_bytes
 
     def is_congested(self) -> bool:
         if self.is_map_waiting and not self._layers.version.has_room(self._layers.size_bytes()):
             return True
-        return self._layers.live_bytes >= CONGESTED_BYTES and self._is_blocked()
+        return self._layers.live_bytes >= self._congested_bytes and self._is_blocked()
 
     def maybe_commit(self) -> bool:
         """Start a commit of the live buffer, if it is dirty, at a boundary, and nothing prevents a commit."""

@@ -170,6 +170,20 @@ def test_congestion_needs_a_commit_in_flight(backend: Backend) -> None:
     assert backend.is_committing() and backend.is_congested()
 
 
+def test_small_buffers_are_committed_and_congested_sooner(tmp_path):
+    backend = Backend.open(tmp_path, congested_bytes=40_000)
+    states = []
+    for index, size in enumerate([9_000, 2_000, 39_000, 2_000], 1):
+        backend.put(buckets.LEASE, b"%d" % index, bytes(size))
+        backend.end_entry(index, 1)
+        states.append((backend.is_committing(), backend.is_congested()))
+    backend.flush()
+
+    assert states == [(False, False), (True, False), (True, False), (True, True)]
+    assert not backend.is_congested()
+    backend.close()
+
+
 def test_what_the_log_does_not_hold_yet_is_in_no_commit(backend: Backend) -> None:
     backend.is_wal_unsynced = True
     backend.put(buckets.LEASE, b"a", bytes(CONGESTED_BYTES))
