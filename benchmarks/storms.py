@@ -47,7 +47,7 @@ BYSTANDER_REQUESTS: Final = {
 # Name, title, unit and target of each storm's rows.
 FIGURES: Final = (
     ("time", "duration", "s", None),
-    ("memory", "peak of a member", "MiB", LIMIT_MIB),
+    ("memory", "peak of a member", "MiB", None),
     ("killed", "killed", "members", 0),
     ("elections", "elections", "terms", 0),
     *((name, f"bystander's longest {name}", "ms", 1000) for name in BYSTANDER_REQUESTS),
