@@ -28,10 +28,9 @@ from etcdkit.api.v3.lease_keepalive import LeaseKeepAliveApi
 from etcdkit.api.v3.local import LocalMethods
 from etcdkit.api.v3.lock import LockApi
 from etcdkit.api.v3.maintenance import MaintenanceApi
-from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
 from etcdkit.api.v3.range_stream import RangeStreamApi
 from etcdkit.api.v3.top import TopApi
-from etcdkit.api.v3.watch import WatchApi
+from etcdkit.api.v3.watch import Scheduler, WatchApi
 from etcdkit.base.errors import UNAVAILABLE, Stopped
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.traffic import build_traffic
@@ -123,17 +122,17 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     traffic = TrafficInterceptor(build_traffic(server, config), permissions.auth, authenticator)
     dispatcher.on_large_answer = traffic.count_large_answer
     observed = ObservedPermission(traffic, permission)
-    paused = PausedStreams(scheduler)
+    budget = server.budget
     watch = WatchApi(
         server.watches,
-        paused,
+        budget,
         loop=scheduler,
         has_leader=has_leader,
         permission=observed,
         count_events=traffic.count_events,
     )
     keep_alive = LeaseKeepAliveApi(renewer, header, has_leader=has_leader, permission=observed)
-    ranges = RangeStreamApi(service, server.store, header, permission, paused, has_leader=has_leader, tasks=tasks)
+    ranges = RangeStreamApi(service, server.store, header, permission, budget, has_leader=has_leader, tasks=tasks)
     health = HealthApi()
     methods: Methods = {}
     local = LocalMethods(methods)  # Lock and Election use the other methods
@@ -164,7 +163,7 @@ def _bind(handlers: Handlers) -> Methods:
         if spec.form == UNARY:
             methods[spec.path] = UnaryMethod(handlers[name], is_urgent=spec.is_urgent)
         else:
-            methods[spec.path] = StreamMethod(handlers[name])
+            methods[spec.path] = StreamMethod(handlers[name], may_stall=spec.may_stall)
     return methods
 
 

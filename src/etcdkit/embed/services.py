@@ -23,6 +23,7 @@ from etcdkit.server.metrics.readers import time_methods
 from etcdkit.server.metrics.source import REQUEST_BUCKETS
 from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.server import Server
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.server import GRPC_OVERHEAD_BYTES, GrpcServer, ServerLimits
 from etcdkit.transport.http1.late_server import LateHttp
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX
@@ -58,7 +59,9 @@ class Services:
         if tracing is not None:
             api.interceptors.put_first(tracing.interceptor.wrap)
             api.dispatcher.on_proposal = tracing.interceptor.note_proposal
-        grpc = self._grpc = GrpcServer(api.methods, loop=loop, limits=_limits(config), log=server.log)
+        grpc = self._grpc = GrpcServer(
+            api.methods, loop=loop, limits=_limits(config), budget=server.budget, log=server.log
+        )
         self._leader_since = LeaderSince(server.raft)
         self._web: Web | None = None  # built when the first HTTP/1.1 request comes
         self._web_lock = asyncio.Lock()
@@ -79,7 +82,8 @@ class Services:
         self.listener = ApiListener(
             deliver=api.dispatcher.deliver,
             is_wanted=api.dispatcher.is_wanted,
-            is_deferred=api.dispatcher.is_deferred,
+            is_cancelled=api.dispatcher.is_cancelled,
+            find_accounts=api.dispatcher.find_accounts,
             cork=grpc.endpoint.cork,
             flush=grpc.endpoint.flush,
             write_events=_time_events(server, api.watch.flush) if behavior.has_request_metrics else api.watch.flush,
@@ -113,7 +117,7 @@ class Services:
             http2 = (
                 grpc
                 if secure is None or has_http_ports
-                else BridgedGrpc(grpc, self._bridge(lambda web: web.clients_app))
+                else BridgedGrpc(grpc, self._bridge(lambda web: web.clients_app, grpc.budget))
             )
             muxes.append(self._mux(http2=http2, http1=None if has_http_ports else http, tls=secure))
         for url in config.listen_client_http_urls:
@@ -159,13 +163,13 @@ class Services:
 
         return LateHttp(get, self._server.tasks)
 
-    def _bridge(self, choose: Callable[[Web], AsgiApp]) -> HttpBridge:
+    def _bridge(self, choose: Callable[[Web], AsgiApp], budget: Budget | None = None) -> HttpBridge:
         """Return the way from HTTP/2 to an application."""
 
         async def app(scope: Any, receive: Any, send: Any) -> None:
             await choose(await self._get_web())(scope, receive, send)
 
-        bridge = HttpBridge(app, loop=self._loop, body_bytes_max=self._body_bytes_max)
+        bridge = HttpBridge(app, loop=self._loop, body_bytes_max=self._body_bytes_max, budget=budget)
         self._bridges.append(bridge)
         return bridge
 

@@ -56,6 +56,7 @@ class Web:
             body_bytes_max=body_bytes_max,
             socket_prefixes=SOCKET_PREFIXES if config.enable_grpc_gateway else (),
             plain=plain,
+            budget=server.budget,
         )
         self.peers_app = build_peer_api(
             server, TicketFile(config.member_path).load().founders, _find_token(server, config)

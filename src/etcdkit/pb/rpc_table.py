@@ -62,8 +62,13 @@ class RpcSpec(NamedTuple):
 
     @property
     def is_urgent(self) -> bool:
-        """Whether it must not wait for unread responses. Go's client logs in before it opens a keep-alive stream."""
-        return self.name == "Auth/Authenticate"
+        """Whether it is served even if memory is exhausted. Go's client logs in before it opens a keep-alive stream."""
+        return self.name in ("Auth/Authenticate", "Maintenance/Status") or self.service == "Health"
+
+    @property
+    def may_stall(self) -> bool:
+        """Whether its client may pause even while others wait for memory. A member limits the number of such calls."""
+        return self.name == "Maintenance/Snapshot"
 
     def get_descriptor(self) -> MethodDescriptor:
         """Return the method as its .proto file has it. Those of Health are in none."""

@@ -77,6 +77,7 @@ from etcdkit.state.lease.clock import LeaseClock
 from etcdkit.state.members.change import REMOVED
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.storage.backend.bucket_store import ServerBackend
+from etcdkit.transport.flow.budget import Budget
 
 # The interval of tasks that are not urgent: request timeouts, expired leases, progress notifications.
 SLOW_TASKS_SECONDS: Final = 0.1
@@ -146,7 +147,7 @@ class Server:
         self.replay = LogReplay(applied_index=applied_index, last_index=recovered.hard_state.commit)
         raft_storage = recovered.make_raft_storage()
         self._is_only_voter = recovered.is_alone
-        recovered.entries = []  # the raft storage has them, until it compacts the log
+        recovered.entries = recovered.entries[:0]  # the raft storage has them, until it compacts the log
         log_local_member(self.log, recovered)
         config = make_raft_config(
             self.member_id,
@@ -238,7 +239,10 @@ class Server:
         environment, settings = self.environment, self.settings
         self.quota = Quota(self.backend, settings.quota_backend_bytes)
         times = RequestTimes(self.metrics.request_duration_seconds, environment.stopwatch)
-        self._responses = Responses(environment.loop, times if settings.behavior.has_request_metrics else None)
+        self.budget = Budget(settings.budget_bytes, environment.loop.call_soon)
+        self._responses = Responses(
+            environment.loop, self.budget, times if settings.behavior.has_request_metrics else None
+        )
         self.reads = Reads(
             self._responses,
             loop=environment.loop,

@@ -19,6 +19,8 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
+from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.grpc.server import GrpcServer
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, http_date
 from etcdkit.transport.http2._nghttp2 import Session, Stream
@@ -52,7 +54,15 @@ class BridgedGrpc:
 class HttpBridge:
     """Runs one application for the HTTP/2 requests of all connections."""
 
-    def __init__(self, app: AsgiApp, *, loop: asyncio.AbstractEventLoop, body_bytes_max: int = BODY_BYTES_MAX) -> None:
+    def __init__(
+        self,
+        app: AsgiApp,
+        *,
+        loop: asyncio.AbstractEventLoop,
+        body_bytes_max: int = BODY_BYTES_MAX,
+        budget: Budget | None = None,
+    ) -> None:
+        self._budget = budget
         self._app = app
         self._body_bytes_max = body_bytes_max
         self._loop = loop
@@ -61,7 +71,7 @@ class HttpBridge:
     def open(self, call: Stream) -> _Exchange:
         """Begin a request; return the handler for its events."""
         exchange = _Exchange(call, self._body_bytes_max)
-        task = self._loop.create_task(self._answer(exchange))
+        task = self._loop.create_task(self._answer(call, exchange))
         exchange.task = task
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -72,9 +82,18 @@ class HttpBridge:
         for task in sorted(self._tasks, key=id):
             task.cancel()
 
-    async def _answer(self, exchange: _Exchange) -> None:
+    async def _answer(self, call: Stream, exchange: _Exchange) -> None:
         try:
-            await self._app(exchange.scope(), exchange.receive, exchange.send)
+            scope = exchange.scope()
+            if self._budget is not None:
+                scope["state"][STATE_KEY] = HttpFlow(
+                    self._budget,
+                    call.peer,
+                    body_bytes_max=self._body_bytes_max,
+                    find_send_position=lambda: call.progress if call.queued_bytes or call.closed else None,
+                    abort=exchange.abort,
+                )
+            await run_charged(self._app, scope, exchange.receive, exchange.send)
         except Exception as error:
             exchange.fail()
             self._loop.call_exception_handler({"message": "an HTTP application failed", "exception": error})
@@ -188,6 +207,11 @@ class _Exchange:
             return
         self._is_finished = True
         self._call.finish()
+
+    def abort(self) -> None:
+        """Reset the stream, and end the application now: the reset cannot leave while the socket is full."""
+        self._call.shed()
+        self.on_close(INTERNAL_ERROR)
 
     def fail(self) -> None:
         """The application failed: send status 500, or reset a response that has begun."""

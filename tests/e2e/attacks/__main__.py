@@ -34,6 +34,8 @@ from tests.reference import REPOSITORY, free_port
 from tests.reference_cluster import RunningCluster, start_reference_cluster
 
 MEMORY_BYTES_MAX: Final = 64 << 20
+# A budget can be overdrawn by its own size.
+BUDGET_BYTES: Final = MEMORY_BYTES_MAX // 2
 P99_RATIO_MAX: Final = 10.0
 # How long the honest client is watched before each attack, as a part of the attack's own time.
 CALM_PART: Final = 1 / 6
@@ -114,7 +116,7 @@ def opened_scene(folder: Path) -> Iterator[Fixture]:
     with start_reference_cluster(folder, 3, binaries=[ours_binary("etcd")] * 3) as cluster:
         victim = cluster.members[0]
         urls = f"{victim.client_url},https://127.0.0.1:{tls_port}"
-        victim.restart(flags=[*pair.flags(), f"--listen-client-urls={urls}"])
+        victim.restart(flags=[*pair.flags(), f"--memory-budget-bytes={BUDGET_BYTES}", f"--listen-client-urls={urls}"])
         if cluster.leader() is not victim:
             leader = cluster.leader()
             with BlockingChannel(leader.endpoint) as channel:

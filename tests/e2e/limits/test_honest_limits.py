@@ -86,7 +86,7 @@ def test_a_burst_that_takes_many_turns_is_served(cluster, connection):
 
 
 def test_waiting_calls_are_no_protocol_violation(cluster, connection):
-    """grpcio sends window updates for each. They are also more than may be in progress."""
+    """grpcio sends window updates for each. They are also more than are admitted at once."""
     with cluster.members[1].running.paused():
         calls = start(connection.put, pb.PutRequest(key=b"k", value=bytes(100)), 3000)
         time.sleep(0.5)
@@ -109,7 +109,7 @@ def test_more_uploads_than_a_member_may_hold_are_served(cluster, connection):
     assert not failures(calls)
 
 
-def test_reads_and_writes_wait_behind_huge_lists(connection):
+def test_reads_and_writes_are_served_beside_huge_lists(connection):
     for number in range(60):
         connection.put(pb.PutRequest(key=b"large/%d" % number, value=bytes(MIB)), timeout=PATIENCE_SECONDS)
 

@@ -154,7 +154,7 @@ def test_flood_without_reading_is_cut_off_too(server: RunningServer) -> None:
 
 
 def test_answers_that_nobody_reads_are_bounded(server: RunningServer) -> None:
-    """20,000 requests for 8 MiB each, and nothing is read: the server stops listening instead of filling its memory."""
+    """20,000 requests for 8 MiB each, and nothing is read: they wait instead of filling the memory."""
     attack(server, requests(LARGE, b""), count=20_000, reads=False)
 
 

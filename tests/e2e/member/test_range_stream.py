@@ -39,7 +39,8 @@ REQUEST: Final = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningEtcd]:
-    with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd")) as running:
+    flags = [f"--memory-budget-bytes={256 << 20}"]
+    with start_reference_etcd(tmp_path_factory.mktemp("range"), binary=ours_binary("etcd"), flags=flags) as running:
         with patient_client([running.endpoint]) as client:
             for number in range(VALUES):
                 client.kv.put(b"k%04d" % number, b"%04d" % number + b"x" * VALUE_BYTES)

@@ -284,6 +284,7 @@ class FromHere:
     """Who calls the gateway's methods."""
 
     peer = "127.0.0.1:1"
+    accounts = None
 
     def metadata(self, name: bytes) -> bytes | None:
         return None

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod, UnaryMethod
 from etcdkit.transport.http1.server import HttpServer
 from etcdkit.transport.listener import Listener
@@ -47,7 +48,13 @@ def echo(call: Call) -> None:
 
 
 def large(call: Call) -> None:
-    call.respond(bytes(LARGE_BYTES))
+    def respond() -> None:
+        claim.release()
+        call.respond(b"" if call.closed else bytes(LARGE_BYTES))
+
+    claim = call.accounts.lists.claim(LARGE_BYTES, respond)
+    if claim.is_granted:
+        respond()
 
 
 def never(call: Call) -> None:
@@ -78,7 +85,7 @@ async def http_app(scope: Any, receive: Any, send: Any) -> None:
 
 async def serve(port: int) -> None:
     loop = asyncio.get_running_loop()
-    server = GrpcServer(methods(), loop=loop)
+    server = GrpcServer(methods(), loop=loop, budget=Budget(36 << 20, loop.call_soon))
     mux = Mux(loop=loop, http2=server, http1=HttpServer(http_app, loop=loop))
     listener = Listener("127.0.0.1", port, mux.connection, loop=loop)
     await listener.start()

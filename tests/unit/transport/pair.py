@@ -10,6 +10,7 @@ from etcdkit.transport.grpc.client_call import ClientHooks
 from etcdkit.transport.grpc.refusals import refusal
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, Stream
 from etcdkit.transport.http2.client import load_implementation
+from tests.unit.transport.flow.by_hand import ByHand
 
 BASE = [(b":method", b"POST"), (b":scheme", b"http"), (b":authority", b"x"), (b"content-type", b"application/grpc")]
 MESSAGE_BYTES_MAX = 1_572_864 + 524_288
@@ -88,6 +89,7 @@ class Pair:
         stream: Callable[[Call], Any] | None = None,
         client_limits: dict[str, Any] | None = None,
         beside: Pair | None = None,
+        budget_bytes: int = 1 << 30,
         **limits: Any,
     ) -> None:
         """With `beside`, this is a further connection to that pair's server."""
@@ -97,7 +99,11 @@ class Pair:
         if stream is not None:
             self.methods[b"/s/Stream"] = StreamMethod(stream)
         methods: Any = dict(self.methods)
-        self.server_endpoint = Endpoint(None, server=True, methods=methods, hooks=ServerHooks(), **limits)
+        self.hand = ByHand(budget_bytes) if beside is None else beside.hand
+        self.budget = self.hand.budget
+        self.server_endpoint = Endpoint(
+            None, server=True, methods=methods, hooks=ServerHooks(), budget=self.budget, **limits
+        )
         if beside is not None:
             self.server_endpoint = beside.server_endpoint
         new_endpoint, new_session = load_implementation()
@@ -119,7 +125,8 @@ class Pair:
             self.client_endpoint.flush()
             self.server_endpoint.flush()
             if not self.give(self.to_server, self.server) and not self.give(self.to_client, self.client):
-                return
+                if not self.hand.serve():
+                    return
 
     @staticmethod
     def give(wire: Wire, session: Session) -> bool:

@@ -15,6 +15,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.transport.grpc import Call
 from etcdkit.transport.http2 import _nghttp2 as h2
 from tests.unit.transport import wire
+from tests.unit.transport.flow.by_hand import in_use
 from tests.unit.transport.pair import Pair, Recorder
 
 pytestmark = pytest.mark.usefixtures("http2")
@@ -87,7 +88,7 @@ def test_many_large_uploads_take_turns_and_all_end() -> None:
 
 def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
     server = Recorder()
-    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), stream=server.opened)
+    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), stream=server.opened, budget_bytes=4 << 20)
     stream = pair.start(None, b"/s/Stream")
     stream.write(bytes(10_000))  # more than a narrow window, too little for a window update
     pair.exchange()
@@ -109,7 +110,7 @@ def test_uploads_wait_at_the_client_and_do_not_block_a_stream():
 
 
 def test_more_uploads_than_the_server_may_hold_all_end():
-    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)))
+    pair = Pair(unary=lambda call: call.respond(b"%d" % len(call.message)), budget_bytes=16 << 20)
     sizes = [70_000, 70_000, 70_000, 5_000, 20_000] * 500
     calls = [pair.start(bytes(size)) for size in sizes]
 
@@ -117,38 +118,6 @@ def test_more_uploads_than_the_server_may_hold_all_end():
 
     assert [call.message for call in calls] == [b"%d" % size for size in sizes]
     pair.server.check_invariants()
-
-
-@pytest.mark.parametrize(("size", "stays_open"), [(100, True), (1 << 20, False)])
-def test_only_responses_behind_a_huge_one_count_as_unread(size, stays_open):
-    waiting = []
-    pair = Pair(unary=waiting.append)
-    for _ in range(40):
-        pair.start(b"")
-    pair.exchange()
-
-    waiting.pop().respond([bytes(1 << 20)] * 400)
-    for call in waiting:
-        call.respond(bytes(size))
-
-    assert pair.server.alive == stays_open
-
-
-def test_connections_share_the_reserve_for_unread_responses():
-    waiting = []
-    first = Pair(unary=waiting.append)
-    second, modest = Pair(beside=first), Pair(beside=first)
-    response = bytes(1 << 20)
-
-    for pair, count in [(first, 300), (second, 60), (modest, 40)]:
-        for _ in range(count):
-            pair.start(b"")
-        pair.exchange()
-        pair.server.pause_writing()
-        while waiting:
-            waiting.pop().respond(response)
-
-    assert [pair.server.alive for pair in (first, second, modest)] == [True, False, True]
 
 
 def test_error_raised_by_the_handler_becomes_the_status() -> None:
@@ -452,7 +421,7 @@ def test_message_larger_than_the_window_passes_a_stream_again_and_again() -> Non
     pair.exchange()
 
     assert server.told == ["open"] + ["message 2000000"] * 4
-    assert pair.server.reserved_bytes == 0
+    assert not in_use(pair.budget)
 
 
 def test_a_small_message_between_large_ones_leaves_the_window_as_it_is() -> None:
@@ -465,7 +434,7 @@ def test_a_small_message_between_large_ones_leaves_the_window_as_it_is() -> None
         pair.exchange()
 
     assert server.told == ["open"] + [f"message {size}" for size in sizes]
-    assert pair.server.reserved_bytes == 0
+    assert not in_use(pair.budget)
 
 
 def test_cancelled_stream_is_told_once() -> None:
@@ -531,52 +500,24 @@ def test_paused_transport_is_given_nothing() -> None:
     assert call.grpc_status == b"0"
 
 
-def test_peer_that_does_not_read_is_not_listened_to() -> None:
-    pair = Pair(unary=lambda call: call.respond(bytes(100_000)))
+@pytest.mark.parametrize("reads_again", [True, False])
+def test_a_peer_that_does_not_read_is_read_until_control_frames_pile_up(reads_again: bool) -> None:
+    pair = Pair(unary=lambda call: call.respond(bytes(5000)))
     pair.server.pause_writing()
-    for _ in range(20):
-        pair.start(b"x")
-        pair.exchange()
+    calls = [pair.start(b"x") for _ in range(1100)]
+    pair.exchange()
+    assert pair.to_client.reading
+    for call in calls:
+        call.reset()
+    pair.exchange()
     assert not pair.to_client.reading
 
-    pair.server.resume_writing()
+    if reads_again:
+        pair.server.resume_writing()
+    limits = {"preface_seconds": 120, "headers_seconds": 10, "keepalive_seconds": 0, "keepalive_timeout_seconds": 20}
+    dropped = [pair.server_endpoint.sweep(seconds, **limits) for seconds in (0, 59, 61)]
 
-    assert pair.to_client.reading
-
-
-def test_requests_wait_while_too_much_is_queued_for_their_client() -> None:
-    handled: list[bytes] = []
-
-    def large(call: Call) -> None:
-        handled.append(call.message)
-        call.respond(bytes(3_000_000))
-
-    pair = Pair(unary=large, queued_bytes_max=1_000_000)
-    pair.server.pause_writing()
-    calls = [pair.start(b"%d" % i) for i in range(5)]
-    pair.exchange()
-    assert handled == [b"0"]
-
-    pair.server.resume_writing()
-    pair.exchange()
-
-    assert [len(call.message) for call in calls] == [3_000_000] * 5
-
-
-def test_connection_window_is_withheld_while_handlers_hold_too_much() -> None:
-    waiting: list[Call] = []
-    pair = Pair(unary=waiting.append, pending_bytes_max=200_000, connection_window_bytes=65535)
-    for _ in range(50):
-        pair.start(b"x" * 15_000)
-    pair.exchange()
-    assert 200_000 <= pair.server.pending_bytes <= 300_000
-
-    while waiting:
-        waiting.pop().respond(b"")
-        pair.exchange()
-
-    assert pair.server.pending_bytes == 0
-    assert pair.methods[b"/s/Unary"].handled == {0: 50}
+    assert pair.to_client.reading == reads_again and dropped == [0, 0, not reads_again]
 
 
 def test_counters_tell_what_happened() -> None:
@@ -652,8 +593,6 @@ def test_sweep_drops_who_broke_a_deadline_and_pings_the_silent() -> None:
     limits = {
         "preface_seconds": 120.0,
         "headers_seconds": 10.0,
-        "stall_seconds": 60.0,
-        "stall_bytes": 1000,
         "keepalive_seconds": 30.0,
         "keepalive_timeout_seconds": 20.0,
     }
@@ -668,20 +607,6 @@ def test_sweep_drops_who_broke_a_deadline_and_pings_the_silent() -> None:
     assert pair.server_endpoint.sweep(now + 112, **limits) == 1
 
     assert pair.to_client.closed
-
-
-def test_sweep_drops_a_reader_that_stalls_with_much_queued() -> None:
-    pair = Pair(unary=lambda call: call.respond(bytes(2_000_000)), client_limits={"stream_window_bytes": 32768})
-    limits = {"preface_seconds": 120.0, "headers_seconds": 10.0, "stall_seconds": 60.0, "stall_bytes": 1_000_000}
-    keepalive = {"keepalive_seconds": 0.0, "keepalive_timeout_seconds": 20.0}
-    pair.start(b"x")
-    pair.client_endpoint.flush()
-    pair.give(pair.to_server, pair.server)
-    now = h2.monotonic()
-
-    assert pair.server_endpoint.sweep(now, **limits, **keepalive) == 0
-    assert pair.server_endpoint.sweep(now + 59, **limits, **keepalive) == 0
-    assert pair.server_endpoint.sweep(now + 61, **limits, **keepalive) == 1
 
 
 @pytest.mark.parametrize("limits", [{"streams_max": 100}, {"streams_announced": 100}])

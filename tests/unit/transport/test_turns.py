@@ -1,4 +1,4 @@
-"""No connection decides by what it sends how long others wait: turns, calls put off, offences, unread answers."""
+"""No connection decides by what it sends how long others wait: turns, offences, unread answers."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import RESOURCE_EXHAUSTED
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, StreamMethod, UnaryMethod
 from etcdkit.transport.http2._nghttp2 import Endpoint, Session, monotonic
 from tests.e2e.attacks.floods import gzip_bombs, half_sent_uploads, huge_lengths, requests
 from tests.unit.transport import wire
-from tests.unit.transport.pair import Pair, ServerHooks, Wire
+from tests.unit.transport.pair import ServerHooks, Wire
 
 PATH = b"/s/Unary"
 SLOW_SECONDS = 0.005  # longer than a turn
@@ -61,7 +62,10 @@ class Served:
     def __init__(self, method: UnaryMethod | StreamMethod) -> None:
         self.loop = Turns()
         self.wire = Wire()
-        self.session = Session(Endpoint(self.loop, server=True, methods={PATH: method}, hooks=Hooks()))
+        self.budget = Budget(256 << 20, self.loop.call_soon)
+        self.session = Session(
+            Endpoint(self.loop, server=True, budget=self.budget, methods={PATH: method}, hooks=Hooks())
+        )
         self.session.connection_made(self.wire)
         self.session.data_received(wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0))
         self.loop.turn()
@@ -250,96 +254,14 @@ def test_the_calls_of_a_lost_connection_are_told_in_turns_and_let_go() -> None:
         gc.enable()
 
 
-def test_nothing_is_read_while_very_many_calls_are_handled() -> None:
+def test_a_connection_is_read_while_very_many_calls_are_handled() -> None:
     handled: list[Call] = []
     served = Served(UnaryMethod(handled.append))
     served.session.data_received(some(requests(PATH, b""), 3000))
     for _ in range(1000):
         served.loop.turn()
-    assert not served.wire.reading and len(handled) > 2000
-
-    for call in handled:
-        call.respond(b"")
-    for _ in range(1000):
-        served.loop.turn()
 
     assert served.wire.reading and len(handled) == 3000
-
-
-def test_a_call_put_off_is_handled_anew_when_its_client_has_read() -> None:
-    asked: list[bytes] = []
-
-    def handler(call: Call) -> None:
-        asked.append(call.message)
-        if not call.defer():
-            call.respond(bytes(1_500_000))
-
-    pair = Pair(unary=handler, queued_bytes_max=1_000_000)
-    pair.server.pause_writing()
-    first = pair.start(b"first")
-    pair.exchange()
-    assert asked == [b"first"]
-    second = pair.start(b"second")
-    pair.exchange()
-    assert asked == [b"first"], "it waits before its handler already"
-    pair.server.resume_writing()
-    pair.exchange()
-
-    assert asked == [b"first", b"second"]
-    assert [len(call.message) for call in (first, second)] == [1_500_000] * 2
-    assert pair.methods[PATH].started == 2
-
-
-def test_who_has_much_unread_is_put_off_though_the_handler_has_begun() -> None:
-    waiting: list[Call] = []
-    pair = Pair(unary=waiting.append, queued_bytes_max=1_000_000)
-    calls = [pair.start(b"%d" % number) for number in range(3)]
-    pair.exchange()
-    pair.server.pause_writing()
-    first, second, third = waiting
-    assert not first.defer()
-    first.respond(bytes(1_500_000))
-    assert second.defer() and third.defer()
-    assert pair.server.running == 0
-
-    pair.server.resume_writing()
-    pair.exchange()
-    for call in waiting[3:]:
-        call.respond(b"late")
-    pair.exchange()
-
-    assert len(waiting) == 5
-    assert [call.message for call in calls[1:]] == [b"late"] * 2
-    assert pair.methods[PATH].started == 3, "each is counted once"
-
-
-# The shared reserve, and the response that exceeds it.
-@pytest.mark.parametrize(("answer_mib", "queued_mib_max"), [(4, 324), (8, 328)])
-def test_answers_that_cannot_be_put_off_end_the_connection_of_whom_nobody_reads(answer_mib, queued_mib_max) -> None:
-    waiting: list[Call] = []
-    pair = Pair(unary=waiting.append)
-    for number in range(100):
-        pair.start(b"%d" % number)
-    pair.exchange()
-    pair.server.pause_writing()
-
-    for call in waiting:
-        call.respond([bytes(1 << 20)] * answer_mib)
-        if pair.to_client.closed:
-            break
-
-    assert pair.to_client.closed
-    assert pair.server.queued_bytes <= queued_mib_max << 20
-
-
-def test_requests_behind_unread_answers_are_bounded() -> None:
-    served = Served(UnaryMethod(lambda call: call.respond(bytes(20 << 20))))  # its client opens no window for that
-
-    served.session.data_received(some(requests(PATH, b""), 20_000))  # each of 16,384 open calls may wait
-    for _ in range(20_000):
-        served.loop.turn()
-
-    assert not served.session.alive, "refused again and again, it was told to calm down"
 
 
 def test_refusals_are_offences() -> None:

@@ -14,6 +14,7 @@ Rules
   * A unary request is read to its end, then its first value counts; so over a WebSocket it is never answered.
   * An invalid first request of a stream gets status 500 and code Unknown, that of any other call 400 and
     InvalidArgument; an invalid later one silently ends the requests. All as in etcd.
+  * A snapshot that fails midway ends without its last chunk, so that the download fails, too.
   * Any exception of a handler other than EtcdError is a bug: status 500, and the loop's exception handler gets it.
 """
 
@@ -46,12 +47,15 @@ from etcdkit.base.errors import (
     EtcdError,
 )
 from etcdkit.base.tasks import run_in_turns
+from etcdkit.pb.rpc_table import RPC_BY_NAME
+from etcdkit.state.mvcc.answer import size_of
 from etcdkit.transport.grpc.refusals import too_large
 
 JSON_HEADER: Final = (b"content-type", b"application/json")
 # A gRPC server's answer has a content type, too; the gateway passes it on under this name.
 GRPC_HEADER: Final = (b"grpc-metadata-content-type", b"application/grpc")
 TEXT_HEADERS: Final = [(b"content-type", b"text/plain; charset=utf-8"), (b"x-content-type-options", b"nosniff")]
+SNAPSHOT_PATH: Final = RPC_BY_NAME["Maintenance/Snapshot"].path
 
 Result = TypeVar("Result")
 
@@ -92,6 +96,7 @@ class JsonGateway:
             await self._refuse_route(exchange, 405, EtcdError("Method Not Allowed", UNIMPLEMENTED))
         else:
             origin = HttpOrigin(exchange.headers, exchange.peer, common_name)
+            origin.accounts = None if exchange.flow is None else exchange.flow.accounts
             try:
                 await self._call(exchange, rpc, origin, origin.timeout_seconds())
             except EtcdError as error:
@@ -126,13 +131,24 @@ class JsonGateway:
                 stream.end()
                 await _race(_forward(exchange, rpc, stream, timeout, is_v2=self._is_v2), exchange.wait_gone())
             return
-        call = self._methods.unary_in_pieces(rpc.path, message, origin)
-        encoder = JsonEncoder(rpc.response, await _race(_within(timeout, call), exchange.wait_gone()))
-        first = await run_in_turns(encoder.chunk_steps())
-        if encoder.is_done:
-            await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], first)
-        else:
-            await _race(_respond_in_chunks(exchange, first, encoder), exchange.wait_gone())
+        await _race(self._call_unary(exchange, rpc, origin, timeout, message), exchange.wait_gone())
+
+    async def _call_unary(
+        self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin, timeout: float | None, message: bytes
+    ) -> None:
+        response = await _within(timeout, self._methods.unary_in_pieces(rpc.path, message, origin))
+        size = size_of(response)
+        claim = None if origin.accounts is None else origin.accounts.for_response(size).take(size)
+        try:
+            encoder = JsonEncoder(rpc.response, response)
+            first = await run_in_turns(encoder.chunk_steps())
+            if encoder.is_done:
+                await _respond(exchange, 200, [JSON_HEADER, GRPC_HEADER], first)
+            else:
+                await _respond_in_chunks(exchange, first, encoder)
+        finally:
+            if claim is not None:
+                claim.release()
 
     async def _open(self, exchange: Exchange, rpc: Rpc, origin: HttpOrigin) -> LocalStream:
         """Start a streaming call. Raise EtcdError; or Gone after the refusal is sent, in v2's form for streams."""
@@ -202,6 +218,12 @@ async def _forward(exchange: Exchange, rpc: Rpc, stream: LocalStream, timeout: f
         await _end_with(exchange, _too_late(), is_started=is_started, is_v2=is_v2)
     except EtcdError as error:
         await _end_with(exchange, error, is_started=is_started, is_v2=is_v2)
+    else:
+        await exchange.finish()
+        return
+    if is_started and rpc.path == SNAPSHOT_PATH and exchange.flow is not None:
+        await asyncio.sleep(0)  # the line with the error leaves at the end of the turn
+        exchange.flow.shed()
     await exchange.finish()
 
 

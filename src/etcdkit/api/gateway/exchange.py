@@ -14,6 +14,8 @@ from starlette.datastructures import Headers
 from starlette.requests import cookie_parser
 from starlette.types import Receive, Scope, Send
 
+from etcdkit.transport.flow.http import HttpFlow, find_flow
+
 BEARER_PROTOCOL: Final = "Bearer"
 TOKEN_COOKIE: Final = "token"
 Header = tuple[bytes, bytes]
@@ -25,6 +27,8 @@ class Gone(Exception):
 
 class Exchange(Protocol):
     """The interface of a request for the gateway."""
+
+    flow: HttpFlow | None
 
     @property
     def headers(self) -> list[Header]: ...
@@ -51,6 +55,7 @@ class HttpExchange:
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         self.headers: list[Header] = scope["headers"]
+        self.flow = find_flow(scope)
         self.peer = _peer(scope)
         self._receive = receive
         self._send = send
@@ -84,6 +89,7 @@ class WebSocketExchange:
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         self.headers: list[Header] = list(scope["headers"])
+        self.flow = find_flow(scope)
         self.peer = _peer(scope)
         self._receive = receive
         self._send = send

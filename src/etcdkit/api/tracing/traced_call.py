@@ -29,7 +29,7 @@ STATUS_CHARACTERS_MAX: Final = 512
 
 
 class TracedCall:
-    """Implements `Call`. A deferred call starts again with new spans; its first ones never end, and are not sent."""
+    """Implements `Call`."""
 
     def __init__(self, call: Call, tracer: Tracer, span: Span, parent: Span) -> None:
         """`span` ends with the call, and may be INVALID_SPAN. `parent` is that of its operations."""

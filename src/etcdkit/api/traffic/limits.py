@@ -25,13 +25,10 @@ from etcdkit.api.traffic.visit import Allowance, Visit
 BURST_SECONDS: Final = 1.000001
 # Some megabytes. Above it, the half that has used least is forgotten.
 CLIENTS_MAX: Final = 10_000
-# The time is random, so that refusals that came together do not come back together. It is short, because a connection
-# with too many open calls is not read, and its lease renewals wait as long.
+# The time is random, so that refusals that came together do not come back together. It is short, because the requests
+# count against the memory budget meanwhile.
 HOLD_SECONDS_MIN: Final = 0.05
 HOLD_SECONDS_MAX: Final = 0.45
-# The memory of held requests, with what a call itself takes. Further ones are refused at once.
-HELD_BYTES_MAX: Final = 32 << 20
-CALL_BYTES: Final = 2048
 # The most that a small request may have.
 SMALL_BYTES_MAX: Final = 16 * 1024
 # What was meant as an address or a network: names of users and certificates do not look like this.
@@ -84,7 +81,6 @@ class ClientLimits:
         self._is_by_user = is_by_user
         self._exempt = Exemptions(exempt)
         self._allowances: dict[str | bytes, Allowance] = {}  # by address (str) or name (bytes)
-        self._held_bytes = 0
         self.refused_totals = {"requests": 0, "bytes": 0}  # by the limit that was reached
 
     def maybe_admit(self, visit: Visit, size: int) -> bool:
@@ -111,12 +107,6 @@ class ClientLimits:
             if visit.is_small:
                 allowance.small_bytes_until = max(allowance.small_bytes_until, now) + seconds
 
-    def refund(self, visit: Visit, size: int) -> None:
-        """Give back what `maybe_admit` has charged."""
-        if visit.allowance is not None:
-            visit.allowance.requests_until -= self._request_seconds
-            self.charge(visit, -size)
-
     def _find(self, client: str | bytes) -> Allowance:
         allowance = self._allowances.get(client)
         if allowance is None:
@@ -126,18 +116,9 @@ class ClientLimits:
             allowance = self._allowances[client] = Allowance()
         return allowance
 
-    def hold(self, size: int, deadline: float | None, refuse: Callable[[], object]) -> None:
+    def hold(self, deadline: float | None, refuse: Callable[[], object]) -> None:
         """Call `refuse` after a moment; before the deadline, so that the client learns that nothing was written."""
-        size += CALL_BYTES
-        if self._held_bytes + size > HELD_BYTES_MAX:
-            refuse()
-            return
         seconds = random.uniform(HOLD_SECONDS_MIN, HOLD_SECONDS_MAX)
         if deadline is not None:
             seconds = min(seconds, (deadline - self._loop.time()) / 2)
-        self._held_bytes += size
-        self._loop.call_later(seconds, self._release, size, refuse)
-
-    def _release(self, size: int, refuse: Callable[[], object]) -> None:
-        self._held_bytes -= size
-        refuse()
+        self._loop.call_later(seconds, refuse)

@@ -44,12 +44,6 @@ class Traffic:
         request.bytes_received = size
         visit.rows = self.load.count((visit.address, visit.name), space, key, request, visit.weight)
 
-    def take_back(self, visit: Visit, size: int) -> None:
-        """Undo `maybe_admit` and `count`."""
-        self._uncount(visit)
-        if self.limits is not None:
-            self.limits.refund(visit, size)
-
     def _uncount(self, visit: Visit) -> None:
         if visit.rows is not None and visit.counted is not None:
             for row in visit.rows:

@@ -85,7 +85,7 @@ class V2Route(BaseRoute):
             assert traffic.limits is not None
             visit.note_end(self._too_many, True)
             is_due = asyncio.Event()
-            traffic.limits.hold(visit.size, None, is_due.set)
+            traffic.limits.hold(None, is_due.set)
             await is_due.wait()
             return self._too_many
         gone = asyncio.ensure_future(exchange.wait_gone()) if visit.is_write else None

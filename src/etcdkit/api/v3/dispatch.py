@@ -20,6 +20,7 @@ from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX
 from etcdkit.state.request.auth_info import AuthInfo
+from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.grpc.call import Call
 
 # A larger answer is sent in two pieces: joining them would copy it once more.
@@ -113,13 +114,13 @@ class Dispatcher:
             return False  # the clean-up of a cancelled Lock or Campaign call
         return call is None or not call.closed
 
-    def is_deferred(self, call_id: int) -> bool:
-        """Return whether no answer is needed now: the client is gone, or its call was deferred (too much unread)."""
+    def is_cancelled(self, call_id: int) -> bool:
         call = self._calls.get(call_id)
-        if call is None or not (call.closed or call.defer()):
-            return False
-        del self._calls[call_id]
-        return True
+        return call is not None and call.closed
+
+    def find_accounts(self, call_id: int) -> Accounts | None:
+        call = self._calls.get(call_id)
+        return None if call is None else call.accounts
 
     def answer_later(self, call: Call, work: Awaitable[bytes]) -> None:
         """Answer `call` with the message that `work` returns, or with the EtcdError that it raises."""

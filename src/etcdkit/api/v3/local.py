@@ -14,6 +14,7 @@ Rules
   * Leaving a stream (or cancelling `unary`) ends the call like a client's cancellation: `on_close` with 8.
   * Back-pressure works as on the network: above the high mark `write` returns False, and `on_drain` follows when
     everything has been received; while a handler does not read, `send` waits.
+  * A stream's message counts against the origin's memory budget until the caller asks for the next one.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ from typing import Final, Protocol
 from etcdkit.api.v3.call_count import CallCount
 from etcdkit.base.errors import CANCELED, OK, UNKNOWN, EtcdError
 from etcdkit.base.invariant import InvariantError
-from etcdkit.state.mvcc.answer import Content, join
+from etcdkit.state.mvcc.answer import Content, join, size_of
+from etcdkit.transport.flow.budget import Accounts
+from etcdkit.transport.flow.pool import Claim
 from etcdkit.transport.grpc.call import StreamHandler
 from etcdkit.transport.grpc.refusals import unknown_method
 from etcdkit.transport.http2._nghttp2 import Method, StreamMethod, UnaryMethod
@@ -45,6 +48,9 @@ class Origin(Protocol):
     @property
     def peer(self) -> str: ...
 
+    @property
+    def accounts(self) -> Accounts | None: ...
+
     def metadata(self, name: bytes) -> bytes | None: ...
 
 
@@ -55,6 +61,7 @@ class WebOrigin:
         self.api = api  # its name in the audit log
         self.peer = peer
         self.common_name = common_name  # of the client's certificate: it names the client, but is never its user
+        self.accounts: Accounts | None = None
 
 
 class LocalMethods:
@@ -98,6 +105,7 @@ class LocalMethods:
             self.unary_running -= 1
             count.ended(CANCELED)  # only if it has no other status yet
             call.closed = True
+            call.release_response()
 
     def open(self, path: bytes, origin: Origin) -> LocalStream:
         """Start a streaming call. Raise EtcdError."""
@@ -141,6 +149,8 @@ class LocalCall:
         self.closed = False
         self.answer: asyncio.Future[Content] = asyncio.get_running_loop().create_future()
         self.origin = origin
+        self.accounts = origin.accounts
+        self._response_claim: Claim | None = None
 
     @property
     def peer(self) -> str:
@@ -150,14 +160,6 @@ class LocalCall:
     def connection(self) -> object:
         return self
 
-    @property
-    def is_crowded(self) -> bool:
-        """False: there is no connection, only the high mark of each stream."""
-        return False
-
-    def has_room(self, size: int) -> bool:
-        return True
-
     def peer_common_name(self) -> bytes | None:
         """Return None: the gateway must not pass on a common name (CVE-2018-16886)."""
         return None
@@ -165,13 +167,17 @@ class LocalCall:
     def metadata(self, name: bytes) -> bytes | None:
         return self.origin.metadata(name)
 
-    def defer(self) -> bool:
-        """Return False: callers inside the process read all their answers."""
-        return False
-
     def respond(self, message: bytes | list[bytes]) -> None:
         if not (self.closed or self.answer.done()):
             self.answer.set_result(message if isinstance(message, bytes) else list(message))
+            if self.accounts is not None:
+                size = size_of(message)
+                self._response_claim = self.accounts.for_response(size).take(size)
+
+    def release_response(self) -> None:
+        """The caller has the response, and counts it from now on."""
+        if self._response_claim is not None:
+            self._response_claim.release()
 
     def fail(self, code: int, text: str) -> None:
         if not (self.closed or self.answer.done()):
@@ -212,6 +218,8 @@ class LocalStream(LocalCall):
         self._open_streams = open_streams
         self._messages: deque[bytes] = deque()
         self._held_bytes = 0
+        self._account = None if self.accounts is None or method.may_stall else self.accounts.streams
+        self._charged_bytes = 0
         self._is_above_mark = False
         self._error: EtcdError | None = None
         self._is_over = False  # the handler has ended the call
@@ -237,6 +245,7 @@ class LocalStream(LocalCall):
 
     async def receive(self) -> bytes | None:
         """Return the next message, or None after the last. Raise the EtcdError that ended the call."""
+        self._charge(self._held_bytes - self._charged_bytes)
         while not self._messages:
             if self._is_over:
                 if self._error is not None:
@@ -266,6 +275,8 @@ class LocalStream(LocalCall):
             was_over, self.closed, self._is_over = self._is_over, True, True
             self._count.ended(CANCELED)
             self._messages.clear()
+            self._held_bytes = 0
+            self._charge(-self._charged_bytes)
             self._error = self._error or EtcdError("context canceled", CANCELED)
             self._wake()
             self._handler.on_close(0 if was_over else CANCELLED)
@@ -298,6 +309,7 @@ class LocalStream(LocalCall):
         self._count.sent(message)
         self._messages.append(message)
         self._held_bytes += len(message)
+        self._charge(len(message))
         self._changed.set()
         if self._held_bytes > HIGH_MARK_BYTES:
             self._is_above_mark = True
@@ -316,6 +328,11 @@ class LocalStream(LocalCall):
 
     def resume_reading(self) -> None:
         self._readable.set()
+
+    def _charge(self, size: int) -> None:
+        self._charged_bytes += size
+        if self._account is not None:
+            self._account.add(size)
 
     def _wake(self) -> None:
         self._changed.set()

@@ -19,7 +19,8 @@ from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 # Each download needs a process, and a slow one a file, so a client that does not read must not keep them for ever.
-STALL_SECONDS_MAX: Final = 60.0
+# It holds little memory, so the budget does not end it.
+STALL_SECONDS_MAX: Final = 900.0
 # Blobs that are queued before the sender waits for room: half a MiB. Each wait takes two turns of the loop.
 QUEUED_BLOBS: Final = 16
 # etcd's text for an unknown action of a downgrade request.

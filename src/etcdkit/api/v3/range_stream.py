@@ -9,7 +9,7 @@ Rules
   * Requests that need the complete range in memory are refused: sort orders other than by key, and revision filters.
   * The header's revision is the one at which the stream began; everything is read at it, despite later writes.
   * If users or roles change during the stream, it ends with an error.
-  * On a crowded connection a stream builds no message before its turn: see `paused_streams`.
+  * A message is built only when the memory budget has room for it.
   * Clients that require a leader (metadata `hasleader: true`) get an error when it is lost, also during the stream.
 
 Source: etcdserverpb.KV of 3.7, where the JSON gateway has no path for it.
@@ -23,21 +23,20 @@ from typing import Final, Protocol
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.api.v3.interceptors.stream_permission import StreamPermission
-from etcdkit.api.v3.paused_streams import PausedStreams
 from etcdkit.api.v3.waiting_call import WaitingCall, server_stream
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError, NoLeader
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb.rpc_pb2 import RangeRequest
-from etcdkit.state.mvcc.range_chunks import ChunkSteps, chunk_steps
+from etcdkit.state.mvcc.range_chunks import CHUNK_BYTES, ChunkSteps, chunk_steps
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.validate import check_range_request
+from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.waiting import wait_granted
 from etcdkit.transport.grpc.call import Call
 
 SORT_TEXT: Final = "RangeStream does not support custom sort orders"
 FILTER_TEXT: Final = "RangeStream does not support revision filters"
-# To build one message takes about a millisecond: three of them are the work of a round of paused streams.
-MESSAGE_WORK: Final = 10
 _RANGE_RESPONSE_TAG: Final = b"\x0a"
 
 
@@ -56,7 +55,7 @@ class RangeStreamApi:
         store: Store,
         header: HeaderEncoder,
         permission: StreamPermission,
-        paused: PausedStreams,
+        budget: Budget,
         *,
         has_leader: Callable[[], bool],
         tasks: TaskOwner,
@@ -66,7 +65,7 @@ class RangeStreamApi:
         self._header = header
         self._permission = permission
         self._has_leader = has_leader
-        self._paused = paused
+        self._budget = budget
         self.open = server_stream(tasks, RangeRequest.FromString, self._send)
 
     async def _send(self, waiting: WaitingCall, request: RangeRequest) -> None:
@@ -87,28 +86,9 @@ class RangeStreamApi:
             steps.close()
 
     async def _queue_in_turn(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
-        """Build and send the next message once the connection has room; return whether there was one."""
-        call, connection = waiting.call, waiting.call.connection
-        if not (call.is_crowded or self._paused.has_any(connection)):
-            return self._queue_next(waiting, steps)
-        queued: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-
-        def resume() -> int:
-            if call.is_crowded or queued.cancelled():
-                return 0
-            try:  # here and not in the task: the next stream must see whether this message has used up the room
-                queued.set_result(self._queue_next(waiting, steps))
-            except Exception as error:
-                queued.set_exception(error)
-            return MESSAGE_WORK
-
-        self._paused.add(connection, resume)
-        try:
-            return await queued
-        finally:
-            self._paused.discard(connection, resume)
-
-    def _queue_next(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
+        """Build and send the next message once there is room; return whether there was one."""
+        claim = await wait_granted((waiting.call.accounts or self._budget.common).streams, CHUNK_BYTES)
+        claim.release()  # the transport counts the message, in this same turn
         message = self._next_message(steps)
         if message:
             waiting.queue(message)

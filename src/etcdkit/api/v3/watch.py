@@ -3,9 +3,10 @@
     on_message(create | cancel | progress)  >  store  >  take_output  >  call.write
     events of a turn                        >  store  >  take_output  >  call.write
 
-Back-pressure: if a call accepts no more data, or too much is queued on its connection, its stream is blocked in the
-watchable store, which then makes no events for it, and its requests are not read. `on_drain`, or room on the
-connection, ends both; the store then syncs the stream, a limited step per turn of the event loop.
+Back-pressure: if a call accepts no more data, its stream is blocked in the watchable store, which then makes no events
+for it, and its requests are not read. `on_drain` ends both; the store then syncs the stream, a limited step per turn of
+the event loop. New events are made once for all streams, so they do not wait for the memory budget. Older ones are
+made for each stream: while the budget is tight, a stream that is behind is blocked until it has a grant.
 
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
@@ -26,13 +27,14 @@ from typing import Final, Protocol
 
 from google.protobuf.message import DecodeError
 
-from etcdkit.api.v3.paused_streams import PausedStreams, Scheduler
-from etcdkit.api.v3.watch_call import ConnectionStreams, WatchCall, size_of
+from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.base.errors import INTERNAL, NoLeader, RequestTooManyRequests, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.call import Call
 
 # grpc-go's text for the most common invalid message, one that ends early.
@@ -40,6 +42,16 @@ MALFORMED_TEXT: Final = "grpc: failed to unmarshal the received message unexpect
 # The longest pause before a delayed watch is tried again grows by the first number, up to the second.
 DELAY_SECONDS_STEP: Final = 0.25
 DELAY_SECONDS_MAX: Final = 4.0
+# A grant that was not used up in so many steps goes to the next stream.
+GRANTED_STEPS_MAX: Final = 100
+
+
+class Scheduler(Protocol):
+    """The event loop's methods that watches need."""
+
+    def call_soon(self, callback: Callable[[], None], /) -> object: ...
+
+    def call_later(self, seconds: float, callback: Callable[[], None], /) -> object: ...
 
 
 class WatchPermission(Protocol):
@@ -62,7 +74,7 @@ class WatchApi:
     def __init__(
         self,
         watches: WatchableStore,
-        paused: PausedStreams,
+        budget: Budget,
         *,
         loop: Scheduler,
         has_leader: Callable[[], bool],
@@ -75,9 +87,9 @@ class WatchApi:
         self._has_leader = has_leader
         self._permission = permission or AllWatchesPermitted()
         self._calls: dict[int, WatchCall] = {}  # by the store's stream id
-        # By connection. Invariant: each has calls that are active or paused.
-        self._streams: dict[object, ConnectionStreams] = {}
-        self._paused = paused
+        self._budget = budget
+        self._active: dict[WatchCall, None] = {}  # those that are not blocked
+        self._granted: dict[WatchCall, int] = {}  # with the steps that are left
         self._is_step_due = False
 
     def open(self, call: Call) -> WatchCall:
@@ -87,8 +99,8 @@ class WatchApi:
             raise NoLeader
         call.start()
         stream_id = self._watches.open_stream()
-        streams = self._streams.setdefault(call.connection, ConnectionStreams(call.connection))
-        handler = self._calls[stream_id] = WatchCall(self, call, stream_id, streams, requires_leader=requires_leader)
+        handler = self._calls[stream_id] = WatchCall(self, call, stream_id, requires_leader=requires_leader)
+        self._active[handler] = None
         return handler
 
     # -- called by the member
@@ -142,28 +154,24 @@ class WatchApi:
             self.handle(handler, message)
         if handler.delays == delays:
             handler.delays = 0
-            if not (handler.is_full or handler.is_paused):
+            if not handler.is_full:
                 handler.call.resume_reading()
 
     def drained(self, handler: WatchCall) -> None:
         handler.is_full = False
-        if handler.stream_id in self._calls and not handler.is_paused:
-            self._unblock(handler)
+        if handler.stream_id in self._calls:
+            if not handler.delays:
+                handler.call.resume_reading()
+            if not handler.is_paused:
+                self._unblock(handler)
             self.flush()
-
-    def resumed(self, handler: WatchCall) -> None:
-        if handler.stream_id in self._calls and not handler.is_full:
-            self._unblock(handler)
-            self._step_soon()
 
     def closed(self, handler: WatchCall) -> None:
         """The call is over: remove its watchers. Also called, without effect, for a call that was ended here."""
         if self._calls.pop(handler.stream_id, None) is not None:
             self._watches.close_stream(handler.stream_id)
-            self._paused.discard(handler.streams.connection, handler.resume)
-            handler.end()
-            if not (handler.streams.active or handler.streams.paused):
-                del self._streams[handler.streams.connection]
+            self._active.pop(handler, None)
+            self._release(handler)
 
     def _fail(self, handler: WatchCall, code: int, text: str) -> None:
         self.closed(handler)
@@ -177,12 +185,6 @@ class WatchApi:
         for stream_id, items in watches.take_output():
             handler = self._calls[stream_id]
             self._count_events(handler.call, items)
-            if handler.call.is_crowded and not (handler.is_paused or self._may_write(handler, size_of(items))):
-                self._pause(handler)
-                self._pause_crowded(handler.streams)
-            if handler.is_paused:
-                handler.keep(items)
-                continue
             try:
                 handler.write_all(items)
             except Exception as error:  # the call must end: it has missed events
@@ -190,7 +192,9 @@ class WatchApi:
                 self._fail(handler, INTERNAL, unexpected(error).text)
                 continue
             if handler.is_full:
+                self._release(handler)
                 self._block(handler)
+                handler.call.pause_reading()
         if watches.has_work:
             self._step_soon()
 
@@ -201,28 +205,41 @@ class WatchApi:
 
     def _step(self) -> None:
         self._is_step_due = False
+        if self._budget.streams.is_tight:
+            self._claim_room()
         self._watches.sync_step()
         self.flush()
+        for handler, steps in list(self._granted.items()):
+            self._granted[handler] = steps - 1
+            if steps == 1 or not self._watches.has_work or self._watches.is_synced(handler.stream_id):
+                self._release(handler)
+
+    def _claim_room(self) -> None:
+        """Let each stream that is behind claim room for one step's events."""
+        is_synced = self._watches.is_synced
+        for handler in [it for it in self._active if it.claim is None and not is_synced(it.stream_id)]:
+            account = (handler.call.accounts or self._budget.common).streams
+            handler.claim = account.claim(OUTBOX_BYTES_HIGH, partial(self._on_granted, handler))
+            if handler.claim.is_granted:
+                self._granted[handler] = GRANTED_STEPS_MAX
+            else:
+                self._block(handler)
+
+    def _on_granted(self, handler: WatchCall) -> None:
+        self._granted[handler] = GRANTED_STEPS_MAX
+        self._unblock(handler)
+        self._step_soon()
+
+    def _release(self, handler: WatchCall) -> None:
+        if handler.claim is not None:
+            handler.claim.release()
+            handler.claim = None
+            self._granted.pop(handler, None)
 
     def _block(self, handler: WatchCall) -> None:
         self._watches.block(handler.stream_id)
-        handler.call.pause_reading()
+        self._active.pop(handler, None)
 
     def _unblock(self, handler: WatchCall) -> None:
         self._watches.unblock(handler.stream_id)
-        if not handler.delays:
-            handler.call.resume_reading()
-
-    def _may_write(self, handler: WatchCall, size: int = 0) -> bool:
-        return handler.may_write(size, is_synced=self._watches.is_synced(handler.stream_id))
-
-    def _pause(self, handler: WatchCall) -> None:
-        """Pause this call until the client has read some of the connection's queued data."""
-        handler.streams.pause(handler, is_synced=self._watches.is_synced(handler.stream_id))
-        self._block(handler)
-        self._paused.add(handler.streams.connection, handler.resume)
-
-    def _pause_crowded(self, streams: ConnectionStreams) -> None:
-        for handler in sorted(streams.active, key=lambda handler: handler.stream_id):
-            if not self._may_write(handler):
-                self._pause(handler)
+        self._active[handler] = None

@@ -36,8 +36,8 @@ class Forwarding:
 
         return UnaryMethod(handle, is_urgent=is_urgent)
 
-    def stream(self) -> StreamMethod:
-        return StreamMethod(lambda call: StreamedCall(call, self._members, self._tasks))
+    def stream(self, *, may_stall: bool = False) -> StreamMethod:
+        return StreamMethod(lambda call: StreamedCall(call, self._members, self._tasks), may_stall=may_stall)
 
     async def ask(self, call: Call, message: bytes, *, is_repeatable: bool) -> bytes:
         """Repeat the client's call with `message` at a member. Raise EtcdError."""

@@ -6,7 +6,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from etcdkit.base.errors import INTERNAL, EtcdError
+from etcdkit.base.errors import INTERNAL, Canceled, EtcdError
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.client.rpc.request import ZERO_BYTE, is_read_only
 from etcdkit.pb import rpc_pb2 as rpc
@@ -14,12 +14,18 @@ from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.members import token_of
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
+from etcdkit.transport.flow.waiting import wait_granted
 from etcdkit.transport.grpc.call import Call
 
 MessageT = TypeVar("MessageT", bound=Message)
 
 # A transaction with more operations empties the cache. Members take 128 in each branch by default.
 INSPECTED_OPS_MAX: Final = 256
+# Only the member knows the size of a response. So a read claims that of the largest recent one, which fades with each
+# smaller one.
+FIRST_VALUE_BYTES: Final = 1 << 20
+FIRST_LIST_BYTES: Final = 16 << 20
+FADING: Final = 0.95
 
 
 def parse(kind: type[MessageT], message: bytes) -> MessageT:
@@ -37,6 +43,8 @@ class KvProxy:
         self._forwarding = forwarding
         self._namespace = namespace
         self._cache = cache
+        # The expected size of a response, by whether the request has a range end.
+        self._expected_bytes = {False: FIRST_VALUE_BYTES, True: FIRST_LIST_BYTES}
 
     async def range(self, call: Call) -> bytes:
         request = parse(rpc.RangeRequest, call.message)
@@ -49,10 +57,24 @@ class KvProxy:
         answer: bytes | None = None
         try:
             self._namespace.add_to_range(request)
-            answer = await self._ask(call, request, rpc.RangeResponse, is_repeatable=True)
+            answer = await self._read_with_room(call, request)
             return answer
         finally:
             self._cache.finish(read, answer)
+
+    async def _read_with_room(self, call: Call, request: rpc.RangeRequest) -> bytes:
+        assert call.accounts is not None
+        is_list = bool(request.range_end)
+        size = self._expected_bytes[is_list]
+        claim = await wait_granted(call.accounts.for_response(size), size)
+        try:
+            if call.closed:
+                raise Canceled
+            answer = await self._ask(call, request, rpc.RangeResponse, is_repeatable=True)
+        finally:
+            claim.release()
+        self._expected_bytes[is_list] = max(len(answer), int(FADING * self._expected_bytes[is_list]))
+        return answer
 
     async def put(self, call: Call) -> bytes:
         request = parse(rpc.PutRequest, call.message)

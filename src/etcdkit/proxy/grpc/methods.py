@@ -48,4 +48,4 @@ def _forward(forwarding: Forwarding, spec: RpcSpec) -> UnaryMethod | StreamMetho
     """Forward it unchanged. Reads are repeated if the answer was interrupted, changes are not."""
     if spec.form == UNARY:
         return forwarding.unary(is_repeatable=spec.effect == READ, is_urgent=spec.is_urgent)
-    return forwarding.stream()
+    return forwarding.stream(may_stall=spec.may_stall)

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from etcdkit.state.apply.applier import Result
+from etcdkit.transport.flow.budget import Accounts
 
 
 def _nothing() -> None:
@@ -27,9 +28,10 @@ class ApiListener:
     deliver: Callable[[Sequence[tuple[int, Result]]], None] = lambda answers: None
     # Whether the client still waits for the answer.
     is_wanted: Callable[[int], bool] = lambda call_id: True
-    # Whether to drop a read: its client has disconnected, or its call is deferred, because the client has too many
-    # unread responses. The call id is then no longer valid.
-    is_deferred: Callable[[int], bool] = lambda call_id: False
+    # Whether a request need not be started. The clean-up after a cancelled Lock call must run, but is not wanted.
+    is_cancelled: Callable[[int], bool] = lambda call_id: False
+    # The accounts of the call's connection in the memory budget, if it has one.
+    find_accounts: Callable[[int], Accounts | None] = lambda call_id: None
     cork: Callable[[], None] = _nothing  # more will be written in this turn
     flush: Callable[[], None] = _nothing  # the turn ends: send all that was written
     write_events: Callable[[], None] = _nothing  # the watchable store has new events

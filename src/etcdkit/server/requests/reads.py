@@ -10,9 +10,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
-from etcdkit.base.errors import AuthOldRevision, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
+from etcdkit.base.errors import AuthOldRevision, Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
 from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.isolation import report_failure
 from etcdkit.pb import rpc_pb2
@@ -22,15 +23,20 @@ from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
 from etcdkit.server.requests.read_index import QUORUM_ONLY, Read, ReadQueue
 from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.responses import Responses
-from etcdkit.server.requests.sliced_reads import SlicedReads
+from etcdkit.server.requests.sliced_reads import LargeRead, SlicedReads
 from etcdkit.server.requests.slow_reads import SlowReads
+from etcdkit.server.requests.write_admission import CHECK_SECONDS
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.auth.checks import Permissions
-from etcdkit.state.mvcc.answer import SLICE_BYTES, Answer, Steps
+from etcdkit.state.mvcc.answer import SLICE_BYTES, SLICE_KVS, Answer, Steps
+from etcdkit.state.mvcc.range_estimate import estimate_response_bytes, estimate_walked_keys
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.mvcc.txn_plan import TxnPlan
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
+from etcdkit.transport.flow.pool import Claim
+from etcdkit.transport.flow.scheduler import FairQueue
+from etcdkit.transport.flow.sizes import CALL_BYTES
 
 # Upstream's readIndexRetryTime: a ReadIndex round without a response is started again after this time.
 READ_RETRY_SECONDS: Final = 0.5
@@ -38,6 +44,8 @@ READ_RETRY_SECONDS: Final = 0.5
 READ_INDEX: Final = 0
 # If the answers to reads become larger than this in one turn, the other reads wait for the next turn.
 ANSWERED_BYTES_MAX: Final = 1 << 20
+# To look at a key takes as long as to copy so many bytes.
+KEY_COST_BYTES: Final = SLICE_BYTES // SLICE_KVS
 
 
 class Reads:
@@ -68,12 +76,14 @@ class Reads:
         self._stopwatch = stopwatch
         self._slow = slow_reads
         self._queue = ReadQueue()
-        self._unserved: list[Read] = []  # reads to answer in the next turn
+        self._unserved: FairQueue[Read] = FairQueue()  # reads to answer in the next turns
+        self._undelivered: list[Claim] = []
+        self._checked_at = 0.0
         self._sliced = SlicedReads(
             lambda step: loop.call_soon(raft_loop.guard, step),
             lambda call_id, result: responses.deliver([(call_id, result)]),
-            responses.is_wanted,
-            lambda call_id: responses.is_deferred(call_id),
+            responses.is_cancelled,
+            store.counters,
         )
         self.read_indexes_failed = 0
 
@@ -153,6 +163,9 @@ class Reads:
         self._queue.give_up_unanswered(now - READ_RETRY_SECONDS)
         if self._queue.wants_round:
             self._raft_loop.schedule()
+        if now >= self._checked_at + CHECK_SECONDS:
+            self._checked_at = now
+            self._sliced.drop_cancelled()
         reads = self._queue.take_expired(now, self._timeout_seconds)
         if reads:
             self.read_indexes_failed += 1
@@ -161,8 +174,7 @@ class Reads:
     def stop(self) -> None:
         """Answer all waiting reads with `server stopped`."""
         waiting = [read.call_id for read in self._queue.take_all()]
-        waiting += self._sliced.take_all() + [read.call_id for read in self._unserved]
-        self._unserved = []
+        waiting += self._sliced.take_all() + [read.call_id for read in self._unserved.take_all()]
         self._responses.deliver([(call_id, Stopped()) for call_id in waiting])
 
     # -- serving
@@ -171,42 +183,65 @@ class Reads:
         """Answer reads from the applied state, and return the results. Large reads continue in slices.
 
         If the responses of a turn become too large, the other reads wait for the next turn. So they do not delay other
-        requests, and a client that does not read its responses gets no further ones.
+        requests.
         """
         results: list[tuple[int, Result]] = []
         size = 0
-        for at, read in enumerate(reads):
-            if self._responses.is_deferred(read.call_id):
-                continue
-            began = 0.0 if self._range_seconds is None else self._stopwatch()
-            result = self._read(read)
-            if result is None:
-                size += SLICE_BYTES  # at most this much was read before the read was found to be large
-            else:
-                if self._range_seconds is not None:
-                    self._observe_range(read, result, self._stopwatch() - began)
-                results.append((read.call_id, result))
-                if not isinstance(result, EtcdError):
-                    size += result.size
+        for read in reads:
             if size > ANSWERED_BYTES_MAX:
-                self._serve_later(reads[at + 1 :])
-                break
-        self._responses.deliver(results)
+                self._serve_later(read)
+            else:
+                size += self._serve_one(read, results)
+        self._deliver(results)
         return results
+
+    def _serve_one(self, read: Read, results: list[tuple[int, Result]]) -> int:
+        """Add the read's result, unless it goes on in slices or waits for room. Return its work, in bytes."""
+        if self._responses.is_cancelled(read.call_id):
+            results.append((read.call_id, Canceled()))
+            return CALL_BYTES
+        began = 0.0 if self._range_seconds is None else self._stopwatch()
+        result = self._read(read)
+        if result is None:
+            return SLICE_BYTES  # at most this much was read before the read was found to be large
+        size = 0 if isinstance(result, EtcdError) else result.size
+        if size > CALL_BYTES:
+            claim = self._responses.get_accounts(read.call_id).for_response(size).try_claim(size)
+            if claim is None:
+                self._sliced.start(self._make_large(read, size))
+                return size
+            self._undelivered.append(claim)
+        if self._range_seconds is not None:
+            self._observe_range(read, result, self._stopwatch() - began)
+        results.append((read.call_id, result))
+        return size
+
+    def _deliver(self, results: list[tuple[int, Result]]) -> None:
+        while self._undelivered:  # from here on, the transport counts the responses
+            self._undelivered.pop().release()
+        self._responses.deliver(results)
 
     def _observe_range(self, read: Read, result: Result, seconds: float) -> None:
         if self._range_seconds is not None and read.kind == kinds.RANGE:
             success = "false" if isinstance(result, EtcdError) else "true"
             observe_child(self._range_seconds, (success,), APPLY_BUCKETS, seconds)
 
-    def _serve_later(self, reads: list[Read]) -> None:
-        if reads and not self._unserved:
+    def _serve_later(self, read: Read) -> None:
+        if not self._unserved:
             self._loop.call_soon(self._raft_loop.guard, self._serve_rest)
-        self._unserved += reads
+        self._unserved.add(read, self._responses.get_accounts(read.call_id), self._estimate_keys(read))
 
     def _serve_rest(self) -> None:
-        reads, self._unserved = self._unserved, []
-        self._serve(reads)
+        results: list[tuple[int, Result]] = []
+        size = 0
+        while self._unserved and size <= ANSWERED_BYTES_MAX:
+            size += self._serve_one(self._unserved.take_next(), results)
+        if self._unserved:
+            self._loop.call_soon(self._raft_loop.guard, self._serve_rest)
+        self._deliver(results)
+
+    def _estimate_keys(self, read: Read) -> int:
+        return estimate_walked_keys(self._store.open_view(SLICE_KVS), read.request) if read.kind == kinds.RANGE else 1
 
     def _read(self, read: Read) -> Result | None:
         """Return the result of a read; None if it continues in slices."""
@@ -230,18 +265,38 @@ class Reads:
     def _start(self, read: Read) -> Answer | None:
         """Run the first slice of a read; return its answer if there is no second one."""
         steps = self._steps_of(read)
+        listed_before = self._store.counters.listed_bytes
         try:
             next(steps)
         except StopIteration as done:
             answer: Answer = done.value
             return answer
-        if self._sliced.is_full:  # a read that waits must keep no values in memory, and hold no revision
-            steps.close()
-            steps = self._steps_of(read)
+        built_bytes = self._store.counters.listed_bytes - listed_before
+        large = self._make_large(read, max(built_bytes, self._estimate_bytes(read)))
+        large.steps, large.built_bytes = self._continue(read, steps), built_bytes
+        self._sliced.start(large)
+        return None
+
+    def _estimate_bytes(self, read: Read) -> int:
+        if read.kind != kinds.RANGE:
+            return SLICE_BYTES
+        size = estimate_response_bytes(self._store.open_view(SLICE_KVS), read.request)
+        return min(size, self._responses.budget.lists.limit_bytes // 2)  # a wrong guess must not block the pool
+
+    def _make_large(self, read: Read, size: int) -> LargeRead:
+        accounts, cost = self._responses.get_accounts(read.call_id), size + KEY_COST_BYTES * self._estimate_keys(read)
+        return LargeRead(read.call_id, accounts, partial(self._restart, read), size=size, cost=cost)
+
+    def _restart(self, read: Read) -> Steps[Answer]:
+        """Raise EtcdError: permissions may have changed while the read waited."""
+        if self._permissions.auth.is_enabled:
+            self._check_permissions(read)
+        return self._continue(read, self._steps_of(read))
+
+    def _continue(self, read: Read, steps: Steps[Answer]) -> Steps[Answer]:
         rest = self._finish_large(steps, read)
         next(rest)
-        self._sliced.start(read.call_id, rest)
-        return None
+        return rest
 
     def _check_permissions(self, read: Read) -> None:
         auth_info = NO_AUTH_INFO if read.auth_info is None else read.auth_info
@@ -253,7 +308,7 @@ class Reads:
         """Run the rest of a large read, and log it if all its slices together took too long."""
         began, auth_info = self._loop.time(), read.auth_info
         try:
-            yield  # `_start` runs it up to here, so that to close it closes `steps`
+            yield  # `_continue` runs it up to here, so that to close it closes `steps`
             result: Result = yield from steps
             if auth_info is not None and auth_info.revision and auth_info.revision != self._permissions.auth.revision:
                 result = AuthOldRevision()  # its permissions may have changed meanwhile

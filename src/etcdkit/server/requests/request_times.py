@@ -28,9 +28,6 @@ class RequestTimes:
     def begin(self, call_id: int, request_type: str) -> None:
         self._began[call_id] = (request_type, self._stopwatch())
 
-    def forget(self, call_id: int) -> None:
-        self._began.pop(call_id, None)
-
     def end(self, results: list[tuple[int, Result]]) -> None:
         now = self._stopwatch()
         for call_id, result in results:

@@ -17,6 +17,7 @@ from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from etcdkit.transport.flow.budget import Accounts, Budget
 
 # The call id of the server's own proposals that need no answer (lease checkpoints, CORRUPT alarms).
 NO_CALL: Final = 0
@@ -32,8 +33,9 @@ def always_wanted() -> bool:
 class Responses:
     """The callers of one member, for its proposals and its reads."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, times: RequestTimes | None = None) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, budget: Budget, times: RequestTimes | None = None) -> None:
         """With `times`, requests are timed: call its `begin` for each one."""
+        self.budget = budget
         self.times = times
         self._loop = loop
         self._own_waiters: dict[int, Callable[[Result], None]] = {}
@@ -45,19 +47,20 @@ class Responses:
     def connect(self, listener: ApiListener) -> None:
         """Set the API that gets the results."""
         self._deliver, self.cork = listener.deliver, listener.cork
-        self._is_wanted, self._is_deferred = listener.is_wanted, listener.is_deferred
+        self._is_wanted, self._is_cancelled = listener.is_wanted, listener.is_cancelled
+        self._find_accounts = listener.find_accounts
 
     def is_wanted(self, call_id: int) -> bool:
         """Return whether the caller still waits: it has not cancelled, and its deadline has not passed."""
         own = self._own_wanted.get(call_id)
         return self._is_wanted(call_id) if own is None else own()
 
-    def is_deferred(self, call_id: int) -> bool:
-        """Return whether the caller needs no result for this call id."""
-        is_deferred = self._is_deferred(call_id)
-        if is_deferred and self.times is not None:
-            self.times.forget(call_id)
-        return is_deferred
+    def is_cancelled(self, call_id: int) -> bool:
+        """Return whether a request that has not started yet need not run."""
+        return self._is_cancelled(call_id) if call_id > NO_CALL else not self.is_wanted(call_id)
+
+    def get_accounts(self, call_id: int) -> Accounts:
+        return self._find_accounts(call_id) or self.budget.common
 
     def own_call_id(self, on_result: Callable[[Result], None], is_wanted: IsWanted = always_wanted) -> int:
         call_id = self._next_own_call_id

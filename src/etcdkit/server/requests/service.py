@@ -4,7 +4,8 @@
 
 While authentication is on, client requests have auth info. Their permissions are checked when they are applied.
 
-A request is refused before it is proposed if it is too large, if too many committed entries are not applied yet, or if
+The writes of clients wait for their admission (see `write_admission`). The member's own requests never wait: they are
+refused if too many committed entries are not applied yet. Any request is refused if it is too large, or if
 the space quota is reached. A proposal that is not applied within the timeout gets a timeout error: its outcome is
 unknown. If it still waits for a leader by then, it is withdrawn. Until then, the raft loop retries a proposal that is
 known to be lost (see `consensus.inflight_proposals`).
@@ -14,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, NoSpace, RequestTooLarge, RequestTooManyRequests, Stopped
@@ -27,6 +29,7 @@ from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
 from etcdkit.server.requests.responses import NO_CALL, IsWanted, Responses, always_wanted
 from etcdkit.server.requests.timeout_reasons import NeverProposed, TimeoutReasons
+from etcdkit.server.requests.write_admission import UNAPPLIED_ENTRIES_MAX, WriteAdmission
 from etcdkit.state.alarm import NOSPACE, AlarmStore
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.auth.checks import Permissions
@@ -36,9 +39,7 @@ from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.request.proposal import InternalEncoder, Proposal
 from etcdkit.state.v2store.requests import RequestV2
 
-# Upstream's maxGapBetweenApplyAndCommitIndex: committed entries that wait to be applied.
-UNAPPLIED_ENTRIES_MAX: Final = 5000
-# The same for LeaseRevoke with the gate PriorityRequest, so that leases still expire under overload.
+# The limit of unapplied entries for LeaseRevoke with the gate PriorityRequest, so that leases expire under overload.
 UNAPPLIED_ENTRIES_PREFERRED_MAX: Final = 10_000
 
 
@@ -87,15 +88,28 @@ class Service:
         self._looked_at = loop.time()  # the last call of `expire`
         self._rising: set[int] = set()  # this member's alarms that are proposed and have no result yet
         self._timeout_reasons = timeout_reasons
+        self._admission = WriteAdmission(responses, raft, timeout_seconds=timeout_seconds, now=self._looked_at)
         self.proposals_failed = 0
 
     # -- requests
 
     def submit(self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None = None) -> None:
         """Propose a request; `body` is its serialized form. The answer, or an error, is delivered with `call_id`."""
+        is_exempt = call_id <= NO_CALL or self._responses.is_stopped or self._is_preferred(kind)
+        if is_exempt or self._admission.maybe_admit(call_id, len(body)):
+            self._submit_now(call_id, kind, request, body, auth_info)
+        else:
+            submit = partial(self._submit_now, call_id, kind, request, body, auth_info)
+            self._admission.wait(call_id, len(body), self._loop.time(), submit)
+
+    def _is_preferred(self, kind: int) -> bool:
+        return self._prefers_revocations and kind == kinds.LEASE_REVOKE
+
+    def _submit_now(self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None) -> None:
         try:
             self._propose(call_id, kind, request, body, auth_info)
         except EtcdError as error:
+            self._admission.release(call_id)
             self._responses.deliver([(call_id, error)])
 
     def _propose(
@@ -106,8 +120,7 @@ class Service:
             raise Stopped
         unapplied = raft.committed_index - raft.applied_index
         if unapplied > UNAPPLIED_ENTRIES_MAX:
-            is_preferred = self._prefers_revocations and kind == kinds.LEASE_REVOKE
-            if not is_preferred or unapplied > UNAPPLIED_ENTRIES_PREFERRED_MAX:
+            if not self._is_preferred(kind) or unapplied > UNAPPLIED_ENTRIES_PREFERRED_MAX:
                 raise RequestTooManyRequests
         request_id = self._ids.next_id()
         size = len(body)
@@ -154,10 +167,16 @@ class Service:
 
     def submit_v2(self, call_id: int, request: RequestV2) -> None:
         """As `submit`, for a request of a v2 client."""
+        size = len(request.path) + len(request.value)
+        if self._responses.is_stopped or self._admission.maybe_admit(call_id, size):
+            self._submit_v2_now(call_id, request)
+        else:
+            self._admission.wait(call_id, size, self._loop.time(), partial(self._submit_v2_now, call_id, request))
+
+    def _submit_v2_now(self, call_id: int, request: RequestV2) -> None:
         if self._responses.is_stopped:
+            self._admission.release(call_id)
             self._responses.deliver([(call_id, Stopped())])
-        elif self._raft.committed_index - self._raft.applied_index > UNAPPLIED_ENTRIES_MAX:
-            self._responses.deliver([(call_id, RequestTooManyRequests())])
         else:
             request_id = self._ids.next_id()
             self._waiting[request_id] = call_id
@@ -233,9 +252,13 @@ class Service:
         answers: list[tuple[int, Result]] = []
         for request_id, result in results:
             call_id = pop(request_id, NO_CALL)
-            if call_id != NO_CALL and result is not None:
+            if call_id == NO_CALL:
+                continue
+            self._admission.release(call_id)
+            if result is not None:
                 answers.append((call_id, result))
         if answers:
+            self._admission.note_success()
             self._responses.deliver(answers)
 
     def is_wanted(self, request_id: int) -> bool:
@@ -264,6 +287,7 @@ class Service:
             never_proposed = self._raft_loop.withdraw(late)
             for request_id in sorted(late):
                 why = NeverProposed() if request_id in never_proposed else error
+                self._admission.release(self._waiting[request_id])
                 expired.append((self._waiting.pop(request_id), why))
         if self._waiting:
             self._deadlines.append((self._looked_at, now + self._timeout_seconds, next(reversed(self._waiting))))
@@ -271,6 +295,16 @@ class Service:
         self.proposals_failed += len(expired)
         if expired:
             self._responses.deliver(expired)
+        self._admission.tick(now, self._find_oldest_seconds(now))
+
+    def _find_oldest_seconds(self, now: float) -> float:
+        """Return how long the oldest proposal has been waiting for its result, at least."""
+        if self._waiting:
+            oldest = next(iter(self._waiting))
+            for _, deadline, newest in self._deadlines:
+                if oldest <= newest:
+                    return now - (deadline - self._timeout_seconds)
+        return 0.0
 
     @property
     def is_stopped(self) -> bool:
@@ -288,7 +322,7 @@ class Service:
     def stop(self) -> None:
         """Refuse new requests, and answer all waiting ones with `server stopped`."""
         self._responses.is_stopped = True
-        waiting = list(self._waiting.values())
+        waiting = list(self._waiting.values()) + self._admission.take_waiting()
         self._raft_loop.withdraw(set(self._waiting))
         self._waiting.clear()
         self._responses.deliver([(call_id, Stopped()) for call_id in waiting])

@@ -6,7 +6,7 @@ from __future__ import annotations
 class Counters:
     """Plain numbers that only grow."""
 
-    __slots__ = ("puts", "deletes", "ranges", "txns", "put_bytes", "compacted_keys")
+    __slots__ = ("puts", "deletes", "ranges", "txns", "put_bytes", "compacted_keys", "listed_bytes")
 
     def __init__(self) -> None:
         self.puts = 0  # etcd_mvcc_put_total
@@ -15,3 +15,4 @@ class Counters:
         self.txns = 0  # etcd_mvcc_txn_total: transactions of more than one operation
         self.put_bytes = 0  # etcd_mvcc_total_put_size_in_bytes
         self.compacted_keys = 0  # etcd_debugging_mvcc_db_compaction_keys_total
+        self.listed_bytes = 0  # collected for responses; shows how a read grows between its slices

@@ -22,7 +22,7 @@ from etcdkit.base.errors import Compacted, EtcdError, FutureRev
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.rpc_pb2 import RangeRequest
 from etcdkit.state.mvcc import key_history
-from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps
+from etcdkit.state.mvcc.answer import JOINED_BYTES, SLICE_BYTES, Content, Steps, pack, run_steps, size_of
 from etcdkit.state.mvcc.index import shard_of
 from etcdkit.state.mvcc.key_history import History
 from etcdkit.state.mvcc.key_value import add_kvs, encode_key_value, kvs_prefix, without_value
@@ -114,6 +114,8 @@ class ReadView:
             return []
         if query.keys_only:
             kvs = yield from self.keys_only_steps(keys, revision, drops_lease)
+            if not query.limit:  # otherwise most of them may be dropped
+                self.keyspace.counters.listed_bytes += size_of(kvs)
             return query.add(kvs, kvs)
         records = self.keyspace.index.find_records(keys, revision)
         kvs = (yield from self.keys_only_steps(keys, revision, True)) if query.needs_kvs else []
@@ -212,6 +214,7 @@ class ReadView:
         stored: list[bytes] = []
         for some in self._read_slices(records, revision):
             stored += some
+            self.keyspace.counters.listed_bytes += size_of(some)
             if len(stored) < len(records):
                 yield
         return stored

@@ -14,7 +14,10 @@ Rules
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from etcdkit.transport.flow.budget import Accounts
 
 
 class Call(Protocol):
@@ -39,13 +42,10 @@ class Call(Protocol):
         """An object that all calls of one connection share, and no others."""
 
     @property
-    def is_crowded(self) -> bool:
-        """True while more unsent data is queued on the connection than allowed: its streams must pause."""
+    def accounts(self) -> Accounts | None:
+        """The connection's accounts in the memory budget; None if the call has no connection.
 
-    def has_room(self, size: int) -> bool:
-        """Return whether `size` bytes may be written; on a crowded connection usually not.
-
-        Exception: a call with nothing unsent may still write small messages, so that stalled streams do not starve it.
+        The transport counts what is written. A handler claims room before it builds a large message.
         """
 
     @property
@@ -61,12 +61,6 @@ class Call(Protocol):
 
     def peer_common_name(self) -> bytes | None:
         """Return the common name of the client's verified TLS certificate, or None."""
-
-    def defer(self) -> bool:
-        """Unary: defer the call if too many unary responses are unread; the handler is called again later.
-
-        Returns whether the call was deferred. If not, the handler must answer as usual.
-        """
 
     def respond(self, message: bytes | list[bytes]) -> None:
         """Answer a unary call: headers, one message (a list of chunks is joined while it is sent), status OK."""

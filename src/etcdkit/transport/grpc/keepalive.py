@@ -81,8 +81,6 @@ def _sweep(endpoint: Http2Endpoint, ping_seconds: float, timeout_seconds: float)
         monotonic(),
         preface_seconds=inf,
         headers_seconds=inf,
-        stall_seconds=inf,
-        stall_bytes=inf,
         keepalive_seconds=ping_seconds,
         keepalive_timeout_seconds=timeout_seconds,
     )

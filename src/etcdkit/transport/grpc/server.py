@@ -19,10 +19,11 @@ from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, Stopped
 from etcdkit.base.log import log_warn
+from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc.compression import TooLarge, deflate, inflate
 from etcdkit.transport.grpc.refusals import refusal, too_large
 from etcdkit.transport.http2._nghttp2 import (
-    UNREAD_REASON,
     Endpoint,
     Session,
     Stream,
@@ -58,9 +59,6 @@ class ServerLimits:
     # grpc-go's connection timeout: the preface and SETTINGS must arrive within it.
     preface_seconds: float = 120.0
     headers_seconds: float = 10.0
-    # A connection with this much unsent data is dropped if the client reads nothing for so long.
-    stall_bytes: int = 16 << 20
-    stall_seconds: float = 60.0
 
 
 class GrpcServer:
@@ -72,10 +70,12 @@ class GrpcServer:
         *,
         loop: asyncio.AbstractEventLoop,
         limits: ServerLimits | None = None,
+        budget: Budget | None = None,
         log: logging.Logger | None = None,
     ) -> None:
         self.methods = methods
         self.limits = limits or ServerLimits()
+        self.budget = budget or Budget(default_budget_bytes(find_memory_limit()), loop.call_soon)
         self._loop = loop
         self._log = log
         self._services = {path[1:].rpartition(b"/")[0].decode() for path in methods}
@@ -84,6 +84,7 @@ class GrpcServer:
             server=True,
             methods=dict(methods),
             hooks=self,
+            budget=self.budget,
             message_bytes_max=self.limits.message_bytes_max,
             streams_announced=self.limits.streams_announced,
             ping_interval_min=self.limits.ping_interval_seconds_min,
@@ -148,12 +149,13 @@ class GrpcServer:
             monotonic(),
             preface_seconds=limits.preface_seconds,
             headers_seconds=limits.headers_seconds,
-            stall_seconds=limits.stall_seconds,
-            stall_bytes=limits.stall_bytes,
             keepalive_seconds=limits.keepalive_seconds,
             keepalive_timeout_seconds=limits.keepalive_timeout_seconds,
         )
         self._sweep_timer = self._loop.call_later(SWEEP_SECONDS, self._sweep)
+        peers = self.budget.stalls.check()
+        if peers and self._log is not None:
+            log_warn(self._log, "ended stalled streams to free memory", count=len(peers), remote_addr=peers[0])
 
     # ---- callbacks of the compiled session
 
@@ -186,5 +188,3 @@ class GrpcServer:
 
     def lost(self, session: Session, error: BaseException | None) -> None:
         """A connection was lost; its calls are told in this turn and the next ones."""
-        if self._log is not None and session.last_error == UNREAD_REASON:
-            log_warn(self._log, "closed a connection with too much unread data", remote_addr=session.peer)

@@ -28,7 +28,10 @@ uvicorn's other protocol, on h11, is not used: its patterns take quadratic time 
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import Any, Final, cast
 
@@ -38,8 +41,10 @@ from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
 
+from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
-from etcdkit.transport.http1.gathered import Gathered
+from etcdkit.transport.http1.gathered import GATHERED_BYTES_MAX, Gathered
 from etcdkit.transport.http1.plain import BODY_BYTES_MAX, PlainFront, PlainReader, PlainReply, PlainService, http_date
 from etcdkit.transport.http1.request_line import is_escaped_well, mend_first_line
 
@@ -75,17 +80,20 @@ class HttpServer:
         body_bytes_max: int = BODY_BYTES_MAX,
         socket_prefixes: tuple[bytes, ...] = (),
         plain: PlainService | None = None,
+        budget: Budget | None = None,
     ) -> None:
         """Accept WebSockets only on paths below `socket_prefixes`; elsewhere an upgrade request is an ordinary request.
 
-        `plain` is asked first: it may answer plain requests without the application.
+        `plain` is asked first: it may answer plain requests without the application. Servers for peers and for
+        metrics have no `budget`.
         """
         self._loop = loop
         self.app = app
+        self.budget = budget
         self.socket_prefixes = socket_prefixes
         # Each option that uvicorn's protocols read is set by name: defaults change, and some come from the environment.
         self._config = Config(
-            app,
+            partial(run_charged, app),
             interface="asgi3",
             factory=False,
             http="httptools",
@@ -167,6 +175,14 @@ def _make_websocket(**settings: Any) -> asyncio.Protocol:
     return WebSocketsSansIOProtocol(**settings)
 
 
+def _limit_socket_buffer(transport: asyncio.Transport) -> None:
+    """Without this, a client must read a megabyte before its progress shows."""
+    connection = transport.get_extra_info("socket")
+    if connection is not None:
+        with suppress(OSError):  # a unix socket
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, GATHERED_BYTES_MAX)
+
+
 class GuardedHttp(HttpToolsProtocol):
     """uvicorn's protocol with limits on the cost of one request."""
 
@@ -188,6 +204,7 @@ class GuardedHttp(HttpToolsProtocol):
         self._is_half_closed = False
         self._must_close = False  # after the plain reply in progress
         self._half_closed_timer: asyncio.TimerHandle | None = None
+        self._memory: HttpFlow | None = None
         self._out: Gathered
         self._plain_reply: PlainReply
         self._front = server.make_front(self.data_received)
@@ -207,6 +224,14 @@ class GuardedHttp(HttpToolsProtocol):
             self._front.reply = self._plain_reply
         # Copied into the scope of every request, and of WebSockets.
         self.app_state["common_name"] = transport.get_extra_info("common_name")
+        if self._server.budget is not None:
+            self._memory = self.app_state[STATE_KEY] = HttpFlow(
+                self._server.budget,
+                self._plain_reply.peer,
+                body_bytes_max=self._server.body_bytes_max,
+                find_send_position=lambda: transport.get_write_buffer_size() or None,
+                abort=transport.abort,
+            )
         self._start_head_timer()
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -215,6 +240,7 @@ class GuardedHttp(HttpToolsProtocol):
             self._half_closed_timer.cancel()
         self._rest = b""
         self._plain_reply.lose()
+        self._release_buffered()
         # Only the garbage collector frees this object, and it runs rarely. A head of tiny fields takes a megabyte.
         is_head_in_use = self.cycle is not None and self.cycle.scope is self.scope and not self.cycle.response_complete
         if self.headers and not is_head_in_use:
@@ -284,6 +310,17 @@ class GuardedHttp(HttpToolsProtocol):
     def pause_writing(self) -> None:
         self.leave_fast_path()
         super().pause_writing()
+        if self._memory is not None:
+            _limit_socket_buffer(self.transport)
+            self._memory.set_buffered(self.transport.get_write_buffer_size())
+
+    def resume_writing(self) -> None:
+        super().resume_writing()
+        self._release_buffered()
+
+    def _release_buffered(self) -> None:
+        if self._memory is not None:
+            self._memory.set_buffered(0)
 
     def _wait_for_plain_reply(self, data: bytes) -> None:
         """Keep the next requests for later. Reading goes on up to a limit: only reads show that the client hangs up."""
@@ -361,6 +398,7 @@ class GuardedHttp(HttpToolsProtocol):
                 return self._cut(400)
             except httptools.HttpParserUpgrade as upgrade:
                 if not self._must_repeat_head:
+                    self._release_buffered()  # this protocol hears no more of the connection
                     return self.handle_websocket_upgrade()
                 self._must_repeat_head = False
                 piece = self._head_without_upgrade() + piece[upgrade.args[0] :]
@@ -441,7 +479,7 @@ class GuardedHttp(HttpToolsProtocol):
             await send(message)
 
         try:
-            await self._server.app(scope, receive, send_on)
+            await run_charged(self._server.app, scope, receive, send_on)
         except asyncio.CancelledError:
             if not self.transport.is_closing():  # Else the program ends, and uvicorn would log a traceback.
                 raise

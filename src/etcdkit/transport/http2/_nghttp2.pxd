@@ -1,5 +1,6 @@
 """The fields of the binding's classes, with their invariants. `_nghttp2.pyx` explains the design."""
 
+cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint32_t, uint64_t
 
@@ -9,7 +10,8 @@ from etcdkit.transport.http2.nghttp2 cimport nghttp2_nv, nghttp2_session
 cdef class Method:
     cdef public object handler             # handle(call) or open(call); may be replaced between two calls
     cdef bint streaming
-    cdef bint is_urgent                    # its responses are small, and it does not wait for unread ones
+    cdef bint is_urgent                    # it is not refused when memory is short
+    cdef readonly bint may_stall           # its handler limits the unsent data and its age; the budget does not
     cdef public uint64_t started, messages_received, messages_sent, bytes_received, bytes_sent
     cdef uint64_t codes[18]                # calls ended by gRPC code; 17 = any other number
     cdef readonly dict client_versions     # calls begun, by the API version that the client sent; None: it sent none
@@ -27,14 +29,26 @@ cdef class Linger:
     cdef bint is_worth_it(self)
 
 
+@cython.final
+cdef class Meter:
+    cdef object account                    # of `transport/flow`, or None
+    cdef size_t counted, reported          # Invariant: the account has `reported`, and the shared pieces
+    cdef long shared_pieces
+
+    cdef void add(self, ssize_t change)
+    cdef void hold(self, bytes piece)
+    cdef void drop(self, bytes piece)
+    cdef bint is_crowded(self)
+    cdef bint maybe_shed(self, size_t size)
+
+
 cdef class Endpoint:
-    cdef object loop, hooks
+    cdef object loop, hooks, budget
     cdef bint server
     cdef dict methods
     cdef list base_headers
     # Limits, see Endpoint.__init__ for what each bounds.
-    cdef readonly size_t message_bytes_max, held_bytes_max, pending_bytes_max, queued_bytes_max, reserve_bytes_max
-    cdef readonly size_t header_list_bytes_max, high_mark_bytes, low_mark_bytes
+    cdef readonly size_t message_bytes_max, header_list_bytes_max, high_mark_bytes, low_mark_bytes
     cdef readonly int32_t stream_window_bytes, connection_window_bytes
     cdef readonly uint32_t streams_max, streams_announced
     cdef readonly double ping_interval_min, glitch_burst, glitch_rate
@@ -77,7 +91,6 @@ cdef class Stream:
     cdef readonly bint plain               # not gRPC: bytes are passed on unchanged; Invariant: plain => streaming
     cdef double deadline_at                # 0: none
     cdef double begun_at                   # 0: the duration is not measured
-    cdef bint begun                        # counted by its method
     cdef Method method
     # Incoming messages.
     cdef readonly bytes message
@@ -88,10 +101,10 @@ cdef class Stream:
     cdef int prefix_have
     cdef PyObject *partial                 # a bytes object being filled; NULL if no message is being received
     cdef size_t partial_have, partial_room, partial_need
-    cdef size_t held                       # this stream's share of session.held_bytes
-    cdef size_t reserved                   # this stream's share of session.reserved_bytes
-    cdef bint waits_for_reserve
-    cdef size_t pending                    # this stream's share of session.pending_bytes
+    cdef size_t held                       # received without a grant, and not yet delivered
+    cdef size_t pending                    # of a unary call: its fixed cost, and its request unless `claim` covers it
+    cdef object claim                      # for the message being received, and a unary request until its answer
+    cdef bint has_window                   # for the whole message being received
     cdef list inbox                        # whole messages (bytes, compressed) of a streaming call not yet delivered
     cdef bint reading_paused
     cdef bint end_pending                  # on_end must be called as soon as the inbox is empty
@@ -101,8 +114,9 @@ cdef class Stream:
     cdef int prefix_left
     cdef bytes chunk                       # being copied out; off < len(chunk)
     cdef size_t chunk_off
-    cdef list chunks                       # the rest of a message made of several chunks
-    cdef Py_ssize_t chunk_next
+    cdef list chunks                       # the rest of a message made of several chunks, the last one first
+    cdef Meter output                      # Invariant: it holds `chunk`, `chunks` and `outbox`
+    cdef uint64_t sent_bytes
     cdef object outbox                     # deque of messages behind `chunk`
     cdef readonly size_t queued_bytes      # all message bytes not yet given to nghttp2
     cdef bint deferred, finishing, started, above_mark
@@ -115,7 +129,8 @@ cdef class Stream:
     cdef readonly bint expired
     cdef readonly bint unprocessed         # of a client's closed call: the server cannot have processed it
     cdef bint gone                         # nghttp2 has closed the stream
-    cdef bint slot                         # counted in session.running, and if it is no stream in session.unary_running
+    cdef bint slot                         # counted in session.running
+    cdef bint is_shed                      # reset to free memory, which is not the peer's fault
     cdef bint close_told, close_owed
     cdef readonly uint32_t error
     cdef readonly int refusal
@@ -129,12 +144,18 @@ cdef class Stream:
     cdef int begin_message(self) except -1
     cdef int fill_message(self, const uint8_t *data, size_t size) except -1
     cdef int complete_message(self, bytes message) except -1
-    cdef int ask_reserve(self) except -1
-    cdef void grant(self)
-    cdef void release_reserve(self)
-    cdef void drop_partial(self)
+    cdef int ask_window(self) except -1
+    cdef bint maybe_claim(self, size_t size) except -1
+    cdef bint maybe_inflate_request(self) except -1
+    cdef void open_window(self)
+    cdef void release_claim(self)
+    cdef void free_partial(self)
     cdef void drop_upload(self)
-    cdef void unhold(self, size_t size)
+    cdef void drop_output(self)
+    cdef void count_input(self, ssize_t change)
+    cdef void count_pending(self, ssize_t change)
+    cdef size_t count_held(self, pool)
+    cpdef shed(self)
     cdef int refuse(self, int reason, uint32_t value) except -1
     cdef void release_slot(self)
     cdef void raise_event(self, uint32_t event)
@@ -156,7 +177,6 @@ cdef class Stream:
     cpdef respond(self, object message)
     cpdef fail(self, int code, str text)
     cpdef start(self)
-    cpdef bint has_room(self, size_t size)
     cpdef bint write(self, object message) except -1
     cpdef finish(self, int code=*, str text=*)
 
@@ -177,19 +197,19 @@ cdef class Session:
     cdef int32_t current_id
     cdef list events                       # streams with Stream.events != 0
     cdef bint dispatching, in_callbacks
-    cdef list postponed                    # complete unary requests, deferred until less data is queued for sending
-    cdef long unary_running                # handlers of unary calls that have not ended
-    # Reasons to pause reading: the transport is paused and too much is unsent; too many calls are running; or events wait for the
-    # loop's next turn. Invariant: the transport reads <=> none of them.
-    cdef bint unsent, crowded, turn_is_over
+    # Reasons to pause reading: too many control frames are unsent, or events wait for the loop's next turn.
+    # Invariant: the transport reads <=> neither of them.
+    cdef bint unsent, turn_is_over
     cdef double last_turn_seconds          # the length of its turns when the connection was lost
     cdef list lost_calls                   # those that were open then, until they are freed
     cdef bytes rest                        # the unparsed part of the last read; Invariant: not None => turn_is_over
-    # Receive budget. Invariant: each is the sum of the like-named field over this session's streams.
-    cdef readonly size_t held_bytes, pending_bytes, reserved_bytes, queued_bytes
-    cdef size_t queued_unary_bytes         # the part of queued_bytes that belongs to unary calls
-    cdef size_t withheld                   # received, but not yet returned to the connection window
-    cdef object reserve_queue              # OrderedDict of the streams that wait for Endpoint.reserve_bytes_max
+    # Memory.
+    cdef readonly size_t held_bytes, queued_bytes   # Invariant: the sums over this session's streams
+    cdef readonly object accounts          # None: there is no budget
+    cdef Meter calls, responses, lists, streams
+    cdef bint is_crowded                   # `calls` was, after the last read
+    cdef size_t crowded_bytes              # what `calls` had then; windows widen again at half of it
+    cdef uint64_t uploaded_bytes           # received with a grant
     # Sending.
     cdef bint dirty, writable
     cdef size_t sent_bytes                 # since the last wait for a turn
@@ -204,8 +224,8 @@ cdef class Session:
     cdef readonly str last_error
     # Clocks and buckets.
     cdef uint64_t reads, data_frames       # counters; the sweep notes the time when one has changed
-    cdef uint64_t swept_reads, swept_data_frames
-    cdef double made_at, last_read, last_progress, headers_at, ping_sent_at, closing_at
+    cdef uint64_t swept_reads
+    cdef double made_at, last_read, headers_at, ping_sent_at, closing_at
     cdef double glitch_tokens, glitch_at, reset_tokens, reset_at
     cdef uint64_t free_resets              # responses begun, less the resets that they allowed
     cdef double last_ping_at
@@ -214,7 +234,6 @@ cdef class Session:
     cdef int64_t window_updates            # those received, less those that calls and DATA frames allow
     cdef int32_t stream_window_bytes       # as last announced
     cdef bint settings_acknowledged
-    cdef size_t excess_bytes               # answers added since too much data is unread
     cdef bytes last_path                   # a one-entry intern table
     cdef list last_fields                  # `header_list` of the last call; the next one mostly has the same fields
     cdef Method last_method
@@ -224,10 +243,7 @@ cdef class Session:
     cdef Stream new_stream(self, int32_t stream_id)
     cdef void link(self, Stream stream)
     cdef void unlink(self, Stream stream)
-    cdef void note_progress(self, double now)
-    cdef void consume(self, size_t size)
-    cdef void release_withheld(self)
-    cdef void grant_waiting(self)
+    cdef open_accounts(self)
     cdef void glitch(self, double cost)
     cdef void terminate(self, uint32_t error, bytes debug)
     cdef void ping_received(self)
@@ -244,15 +260,12 @@ cdef class Session:
     cdef maybe_pause_reading(self)
     cdef pause_for(self, bint *reason)
     cdef resume_for(self, bint *reason)
-    cdef void unary_ended(self)
-    cdef maybe_dispatch_postponed(self)
     cdef double turn_seconds(self)
     cdef end_turn(self)
     cdef flush_later(self)
     cdef bint may_go_on_later(self)
     cdef parse(self, bytes data)
     cdef drop_uploads(self)
-    cdef limit_unread(self, size_t queued_before)
     cpdef flush(self)
     cpdef close(self)
     cpdef abort(self, str reason)

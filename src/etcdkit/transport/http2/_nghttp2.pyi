@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from etcdkit.transport.flow.budget import Accounts, Budget
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 NOT_REFUSED: Final = 0
@@ -17,12 +18,12 @@ BAD_ENCODING: Final = 7
 EXPIRED: Final = 8
 # Stream.error if the connection was lost during the call.
 CONNECTION_LOST: Final = 0xFF
-UNREAD_REASON: Final[str]
 
 class Method:
     """Counters common to unary and streaming methods. `handler` may be replaced between two calls."""
 
     handler: Callable[[Call], Any]
+    may_stall: bool
     started: int
     messages_received: int
     messages_sent: int
@@ -47,7 +48,7 @@ class UnaryMethod(Method):
     def __init__(self, handle: Callable[[Call], None], *, is_urgent: bool = ...) -> None: ...
 
 class StreamMethod(Method):
-    def __init__(self, open: Callable[[Call], StreamHandler]) -> None: ...
+    def __init__(self, open: Callable[[Call], StreamHandler], *, may_stall: bool = ...) -> None: ...
 
 class Linger:
     """Polls for the next request for a moment after an answer."""
@@ -66,14 +67,11 @@ class Endpoint:
         server: bool,
         methods: dict[bytes, Method] | None = None,
         hooks: Any = None,
+        budget: Budget | None = None,
         base_headers: Sequence[tuple[bytes, bytes]] = (),
         message_bytes_max: int = ...,
         stream_window_bytes: int = ...,
         connection_window_bytes: int = ...,
-        reserve_bytes_max: int = ...,
-        held_bytes_max: int = ...,
-        pending_bytes_max: int = ...,
-        queued_bytes_max: int = ...,
         streams_max: int = ...,
         streams_announced: int = ...,
         header_list_bytes_max: int = ...,
@@ -102,8 +100,6 @@ class Endpoint:
         *,
         preface_seconds: float,
         headers_seconds: float,
-        stall_seconds: float,
-        stall_bytes: float,
         keepalive_seconds: float,
         keepalive_timeout_seconds: float,
     ) -> int:
@@ -125,7 +121,9 @@ class Stream:
     @property
     def connection(self) -> object: ...
     @property
-    def is_crowded(self) -> bool: ...
+    def accounts(self) -> Accounts: ...
+    @property
+    def progress(self) -> int: ...
     @property
     def deadline(self) -> float | None: ...
     @property
@@ -161,11 +159,10 @@ class Stream:
     def start_plain(self, status: bytes, fields: Sequence[tuple[bytes, bytes]]) -> None:
         """Answer a request that is not gRPC; `write` and `finish` follow."""
     def metadata(self, name: bytes) -> bytes | None: ...
-    def defer(self) -> bool: ...
+    def shed(self) -> None: ...
     def respond(self, message: bytes | list[bytes]) -> None: ...
     def fail(self, code: int, text: str) -> None: ...
     def start(self) -> None: ...
-    def has_room(self, size: int) -> bool: ...
     def write(self, message: bytes | list[bytes]) -> bool: ...
     def finish(self, code: int = 0, text: str = "") -> None: ...
     def reset(self, error: int = 8) -> None: ...
@@ -200,10 +197,6 @@ class Session(asyncio.Protocol):
     def held_bytes(self) -> int: ...
     @property
     def queued_bytes(self) -> int: ...
-    @property
-    def pending_bytes(self) -> int: ...
-    @property
-    def reserved_bytes(self) -> int: ...
     @property
     def settings_received(self) -> bool: ...
     def connection_made(self, transport: Any) -> None: ...

@@ -10,18 +10,15 @@ Rules
     connection (`Endpoint.flush`, scheduled by the first answer, or called by the code that has completed the batch).
   * No frames are taken from nghttp2 while the asyncio transport is paused: its queue stays empty and back-pressure reaches
     `write()`: transport paused or window closed > read callback not called > `queued_bytes` above the mark > False.
-  * No peer can make this process use unlimited memory: see the receive budget below, and Endpoint's limits.
+  * No peer can make this process use unlimited memory: see the memory budget below, and Endpoint's limits.
 
-Receive budget, per connection. The connection window is returned at once, so that no upload can block another; memory is
-limited by the stream windows and these counters:
-  held      incomplete messages, and complete ones that a paused reader has not taken. A stream window is 32 KiB. A message
-            larger than half of it asks for a reserve (16 MiB in all, first come first served), and gets a window for the
-            whole message when its turn comes, so some upload always progresses. While many wait, stream windows are
-            narrow, so the rest of their data waits at the client. A stream that still exceeds the limit is refused.
-  pending   unary requests whose handler has not answered yet. Above the limit the connection window is withheld: no
-            deadlock, since those answers do not depend on what the client sends next.
-  queued    answers waiting for the client's window or socket. Above the limit streams pause. Unary requests wait before their
-            handlers run, but only if unary responses alone exceed it: a client may leave a stream unread for ever.
+A server charges its memory to a budget (`transport/flow`). It keeps reading, and returns the connection window at once, so
+that no call blocks another.
+  calls     A stream window is 32 KiB. What arrives within it is counted, and so is each unary call. While a connection holds
+            too much of that, its stream windows are narrow, so the rest of its data waits at the client.
+  uploads   A message larger than half a window claims its size, and gets a window for the whole message with the grant.
+  output    Queued messages are counted until they are sent. Handlers claim room before they build a large one.
+As a last resort, a call that cannot wait is reset (`Stream.shed`).
 
 Time is limited, too: one read is parsed for PARSE_SECONDS_MAX, and its calls are dispatched for TURN_SECONDS_MAX; the rest
 waits for the loop's next turn, and nothing more is read from that connection until then.
@@ -36,6 +33,7 @@ import collections
 import re
 from time import perf_counter
 
+cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_DECREF, Py_INCREF
@@ -46,6 +44,7 @@ from etcdkit.transport.http2.nghttp2 cimport *
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
+from etcdkit.transport.flow import sizes
 from etcdkit.transport.gil import yield_to_threads
 
 cdef extern from "Python.h":
@@ -109,6 +108,7 @@ cdef enum:
     # RFC 9113 error codes
     NO_ERROR = 0
     PROTOCOL_ERROR = 1
+    INTERNAL_ERROR = 2
     REFUSED_STREAM = 7
     CANCEL = 8
     ENHANCE_YOUR_CALM = 11
@@ -166,8 +166,10 @@ cdef enum:
 # successors, and again at each timeout. A flood is a hundred times faster; the work that it starts has its own limits.
 cdef uint64_t RESET_BURST = 32768
 cdef uint64_t RESET_RATE = 4096
-# Stream windows become narrow when so many uploads wait for a reserve. Those hold 4 MiB, and 16,384 narrow windows 8 MiB.
-cdef long WIDE_UPLOADS_MAX = 128
+cdef size_t CALL_BYTES = sizes.CALL_BYTES
+cdef size_t REQUEST_COPIES = sizes.REQUEST_COPIES
+cdef size_t RESPONSE_BYTES_MAX = sizes.RESPONSE_BYTES_MAX
+# Enough for a keep-alive or a get.
 cdef int32_t NARROW_WINDOW_BYTES = 512
 # More than a connection has stream ids.
 cdef uint64_t UNLIMITED = 4_000_000_000
@@ -175,9 +177,6 @@ cdef uint64_t UNLIMITED = 4_000_000_000
 cdef int PING_STRIKES_MAX = 2
 # grpc-go: without open streams, pings must be this far apart.
 cdef double IDLE_PING_INTERVAL = 2 * 3600.0
-# Unary calls of one connection whose handlers run: reading stops at this number and resumes at half of it. Their answers do not
-# depend on anything that the client still sends.
-cdef long UNARY_RUNNING_MAX = 2048
 # How long the calls of one connection may be dispatched before other connections get their turn.
 cdef double TURN_SECONDS_MAX = 0.002
 cdef double SHORT_TURN_SECONDS_MAX = 0.00025
@@ -187,10 +186,6 @@ cdef double PARSE_SECONDS_MAX = 0.00025
 cdef Py_ssize_t PARSED_PIECE_BYTES = 16384
 # A read of this size has filled its buffer: the loop would then read this socket up to 32 times before it serves others.
 cdef Py_ssize_t FULL_READ_BYTES = 128 * 1024
-# Deferred calls that are retried at once; the next ones follow when those are answered.
-cdef int RETRIED_AT_ONCE_MAX = 64
-# `last_error` of a connection that was closed because of its unread data.
-UNREAD_REASON = "the peer does not read what it asked for"
 # Calls of a lost connection that are freed in one turn.
 cdef Py_ssize_t FREED_AT_ONCE_MAX = 1024
 # The cost of a message that cannot be decompressed, in glitches: it may have taken milliseconds.
@@ -202,22 +197,14 @@ cdef double TICK_SECONDS = 0.05
 cdef long WINDOW_UPDATES_FREE = 1000
 cdef long WINDOW_UPDATES_PER_DATA = 10
 cdef long WINDOW_UPDATES_PER_CALL = 4
-# While the transport is paused: reading stops when this many answers or bytes wait (grpc-go: 100 control items).
-cdef long UNSENT_ANSWERS_MAX = 1000
-cdef size_t UNSENT_BYTES_MAX = 1 << 20
+# While the transport is paused: reading stops when this many control frames wait (grpc-go: 100), and the connection is
+# closed if that lasts so long.
+cdef size_t UNSENT_FRAMES_MAX = 1000
+cdef double BLOCKED_SECONDS_MAX = 60
 # After so many bytes for one connection the others get their turn: a fast reader could take tens of megabytes at once.
 cdef size_t SENT_BYTES_MAX = 256 * 1024
 # The limit of unsent bytes in a socket: a watch event would have to wait behind them. Without this they are megabytes.
 cdef int SOCKET_UNSENT_BYTES = 65536
-# The largest message that a stream with nothing unsent may still write on a crowded connection.
-cdef size_t LITTLE_BYTES = 65536
-# Answers that may be added while a connection has too much unread data. The last one is not counted.
-cdef size_t EXCESS_BYTES_MAX = 32 << 20
-# What the connections beyond that limit may hold together. Kubernetes' API server has up to 200 writes in flight, and
-# each one that meets a conflict returns a value of up to 1.5 MiB.
-cdef size_t SHARED_EXCESS_BYTES_MAX = 320 << 20
-# A member computes four large lists at once, and all may be for one connection.
-cdef size_t COUNTED_ANSWER_BYTES_MAX = 4 << 20
 # Header fields that a connection remembers from one call to the next: the default size of HPACK's table.
 cdef size_t KEPT_FIELDS_BYTES_MAX = 4096
 
@@ -236,6 +223,7 @@ def percent_encode(str text):
 
 
 include "linger.pxi"
+include "meter.pxi"
 include "endpoint.pxi"
 include "stream.pxi"
 include "session.pxi"

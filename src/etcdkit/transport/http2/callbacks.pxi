@@ -41,12 +41,14 @@ cdef int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, void 
 cdef int on_data(nghttp2_session *h2, uint8_t flags, int32_t stream_id, const uint8_t *data, size_t size, void *me) noexcept:
     cdef Session session = <Session>me
     cdef Stream call
-    session.consume(size)
+    nghttp2_session_consume_connection(h2, size)
     call = session.find(stream_id)
     if call is None:
         return 0
     try:
         call.receive(data, size)
+        if call.held > CALL_BYTES and not call.closed and session.calls.maybe_shed(0):
+            call.shed()
     except MemoryError:
         return ERR_CALLBACK_FAILURE
     return 0
@@ -126,6 +128,7 @@ cdef void request_head(Session session, Stream call) noexcept:
             and (call.path.startswith(b"/") or call.path == b"*"):
         call.plain = True
         call.streaming = True
+        call.output = session.streams
         call.method = None
         call.encoding = None
         call.deadline_at = 0
@@ -151,7 +154,13 @@ cdef void request_head(Session session, Stream call) noexcept:
         session.endpoint.watch_deadline(call)
     if call.method.streaming:
         call.streaming = True
+        call.output = UNCOUNTED if call.method.may_stall else session.streams
         call.raise_event(EVENT_OPEN)
+    elif session.is_crowded and not call.method.is_urgent and session.calls.maybe_shed(0):
+        call.shed()
+        session.reset_received(call)  # a client that goes on and on is a flood
+    else:
+        call.count_pending(CALL_BYTES + call.header_bytes)
 
 
 cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me) noexcept:
@@ -182,7 +191,9 @@ cdef int on_frame_send(nghttp2_session *h2, const nghttp2_frame *frame, void *me
         session.parted = session.doomed
     elif frame.hd.type == RST_STREAM and session.endpoint.server and frame.rst_stream.error_code != NO_ERROR:
         # A reset that the peer caused costs it as much as one that it sent.
-        session.glitch(1)
+        call = session.find(frame.hd.stream_id)
+        if call is None or not call.is_shed:
+            session.glitch(1)
     return 0
 
 
@@ -228,14 +239,11 @@ cdef void call_closed(Session session, Stream call, uint32_t error) noexcept:
         is_incomplete = not call.streaming and call.has_output()
         call.unprocessed = call.id > session.last_stream_id or (error == REFUSED_STREAM and is_incomplete)
     session.endpoint.forget_deadline(call)
-    call.count_queued(-<ssize_t>call.queued_bytes)
-    call.chunk = None
-    call.chunks = None
-    call.outbox = None
-    call.prefix_left = 0
+    call.drop_output()
+    call.drop_upload()
+    call.count_input(-<ssize_t>call.held)
     if not call.slot:
         call.settle()
-    call.drop_partial()
     if error or session.endpoint.server:
         # A client still gets the messages that arrived before a regular end, however late it resumes reading.
         call.inbox = None

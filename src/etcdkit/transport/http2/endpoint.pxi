@@ -53,8 +53,9 @@ cdef class UnaryMethod(Method):
 cdef class StreamMethod(Method):
     """Messages in both directions. `open(call)` returns the StreamHandler."""
 
-    def __init__(self, open):
+    def __init__(self, open, *, bint may_stall=False):
         self.handler = open
+        self.may_stall = may_stall
         self.streaming = True
 
 
@@ -64,14 +65,10 @@ cdef class Endpoint:
         `loop` may be None (sans-IO use, blocking sockets): then the owner must call flush() and expire().
     """
 
-    def __init__(self, loop, *, bint server, dict methods=None, hooks=None, base_headers=(),
+    def __init__(self, loop, *, bint server, dict methods=None, hooks=None, budget=None, base_headers=(),
                  size_t message_bytes_max=1572864 + 524288,   # etcd: --max-request-bytes and 512 KiB of overhead
                  int32_t stream_window_bytes=32768,           # x 1000 half-sent uploads: 32 MiB
-                 int32_t connection_window_bytes=1 << 20,     # never in the way, see the receive budget
-                 size_t reserve_bytes_max=16 << 20,           # at least 8 of the largest messages at once
-                 size_t held_bytes_max=30 << 20,              # of the 64 MiB that one attacker may cost
-                 size_t pending_bytes_max=32 << 20,
-                 size_t queued_bytes_max=16 << 20,            # and the answer on top that exceeds it
+                 int32_t connection_window_bytes=1 << 20,     # never in the way: it is returned at once
                  uint32_t streams_max=16384,                  # open streams, about 1 KiB each; as many handlers of closed ones
                  uint32_t streams_announced=4294967295,       # a lower limit of open streams
                  size_t header_list_bytes_max=65536,          # decoded, 32 bytes a field added, as RFC 9113 counts
@@ -80,20 +77,15 @@ cdef class Endpoint:
                  size_t high_mark_bytes=65536, size_t low_mark_bytes=16384):
         assert low_mark_bytes < high_mark_bytes
         assert stream_window_bytes >= 1024 and connection_window_bytes >= 65535
-        assert held_bytes_max > reserve_bytes_max
         self.loop = loop
         self.hooks = hooks
+        self.budget = budget
         self.server = server
         self.methods = {} if methods is None else methods
         self.base_headers = list(base_headers)
         self.message_bytes_max = message_bytes_max
         self.stream_window_bytes = stream_window_bytes
         self.connection_window_bytes = connection_window_bytes
-        # One message of the largest size must always fit, or it would wait for ever.
-        self.reserve_bytes_max = max(reserve_bytes_max, message_bytes_max)
-        self.held_bytes_max = max(held_bytes_max, self.reserve_bytes_max + 2 * <size_t>connection_window_bytes)
-        self.pending_bytes_max = pending_bytes_max
-        self.queued_bytes_max = queued_bytes_max
         self.streams_max = streams_max
         self.streams_announced = min(streams_max, streams_announced)
         self.header_list_bytes_max = header_list_bytes_max
@@ -186,19 +178,21 @@ cdef class Endpoint:
             call.end_late()
         return len(late)
 
-    def sweep(self, double now, *, double preface_seconds, double headers_seconds, double stall_seconds,
-              double stall_bytes, double keepalive_seconds, double keepalive_timeout_seconds):
+    def sweep(self, double now, *, double preface_seconds, double headers_seconds, double keepalive_seconds,
+              double keepalive_timeout_seconds):
         """Drop connections that exceeded a time limit, ping silent ones; return how many were dropped."""
         cdef Session session
         cdef long dropped = 0
         for session in list(self.live):
-            session.note_progress(now)
+            if session.reads != session.swept_reads:  # the clock is read here, not for each frame
+                session.swept_reads = session.reads
+                session.last_read = now
             if not session.settings_received and now - session.made_at > preface_seconds:
                 session.abort("no preface and SETTINGS in time")
             elif session.in_headers and now - session.headers_at > headers_seconds:
                 session.abort("a header block was not ended in time")
-            elif session.queued_bytes > stall_bytes and now - session.last_progress > stall_seconds:
-                session.abort(UNREAD_REASON)
+            elif session.unsent and now - session.last_read > BLOCKED_SECONDS_MAX:
+                session.abort("the peer sends, but does not read")
             elif session.closing_at and now - session.closing_at > headers_seconds:
                 session.abort("the peer does not let the connection end")
             elif session.ping_sent_at:

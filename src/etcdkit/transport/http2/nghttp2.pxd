@@ -102,6 +102,8 @@ cdef extern from "nghttp2/nghttp2.h":
     void nghttp2_session_del(nghttp2_session *)
     ssize_t nghttp2_session_mem_recv(nghttp2_session *, const uint8_t *, size_t)
     ssize_t nghttp2_session_mem_send(nghttp2_session *, const uint8_t **)
+    size_t nghttp2_session_get_outbound_queue_size(nghttp2_session *)
+    int32_t nghttp2_session_get_stream_remote_window_size(nghttp2_session *, int32_t)
     int nghttp2_session_want_read(nghttp2_session *)
     int nghttp2_session_want_write(nghttp2_session *)
     int nghttp2_submit_response(nghttp2_session *, int32_t, const nghttp2_nv *, size_t, const nghttp2_data_provider *)

@@ -2,30 +2,20 @@
 # Longer than 500 lines because Cython wants all methods of a class in one place.
 
 
-cdef size_t shared_excess_bytes(Endpoint endpoint):
-    """Return the unread bytes of all connections that have exceeded their own limit."""
-    cdef Session session
-    cdef size_t size = 0
-    for session in endpoint.live:
-        if session.excess_bytes > EXCESS_BYTES_MAX:
-            size += session.queued_bytes
-    return size
-
-
 cdef class Session:
     """A connection of a server or a client. Without a loop, any object with write() and close() can be its transport."""
 
     def __init__(self, Endpoint endpoint):
         self.endpoint = endpoint
         self.events = []
-        self.postponed = []
+        self.calls = self.responses = self.lists = self.streams = UNCOUNTED
         self.peer = ""
         self.fd = -1
         self.certificate_name = False
         self.writable = True
         self.stream_window_bytes = endpoint.stream_window_bytes
         self.made_at = monotonic()
-        self.last_read = self.last_progress = self.glitch_at = self.made_at
+        self.last_read = self.glitch_at = self.made_at
         self.glitch_tokens = endpoint.glitch_burst
         self.reset_at = self.made_at
         self.reset_tokens = RESET_BURST
@@ -62,6 +52,8 @@ cdef class Session:
             nghttp2_session_client_new2(&self.h2, CALLBACKS, <void *>self, CLIENT_OPTION)
         if self.h2 == NULL:
             raise MemoryError
+        if endpoint.budget is not None:
+            self.open_accounts()
         self.submit_settings()
         endpoint.live.add(self)
         endpoint.connections += 1
@@ -98,7 +90,8 @@ cdef class Session:
         self.parse(data)
         if self.doomed:
             self.drop_uploads()
-        if self.reserve_queue is not None:
+        self.is_crowded = self.calls.is_crowded()
+        if self.is_crowded or self.stream_window_bytes == NARROW_WINDOW_BYTES:
             self.adjust_stream_windows()
         if self.in_headers and not self.headers_at:
             self.headers_at = monotonic()
@@ -160,8 +153,8 @@ cdef class Session:
             call = <Stream>self.first_open
             self.lost_calls.append(call)
             call_closed(self, call, CONNECTION_LOST_ERROR)
-        self.reserve_queue = None
-        self.postponed = []
+        if self.accounts is not None:
+            del self.endpoint.budget.stalls.connections[self]
         self.free_lost_calls()
         self.turn_is_over = False
         self.rest = None
@@ -186,14 +179,14 @@ cdef class Session:
         self.flush()
 
     cdef maybe_pause_reading(self):
-        """Stop reading from a peer that sends but does not read, until it reads."""
-        if self.open_streams > UNSENT_ANSWERS_MAX or self.queued_bytes > UNSENT_BYTES_MAX:
+        """Stop reading from a peer that sends but does not read, until it reads. Each open call may have two frames waiting."""
+        if self.h2 != NULL and nghttp2_session_get_outbound_queue_size(self.h2) > UNSENT_FRAMES_MAX + 2 * self.open_streams:
             self.pause_for(&self.unsent)
 
     cdef pause_for(self, bint *reason):
         if reason[0] or self.h2 == NULL:
             return
-        if not (self.unsent or self.crowded or self.turn_is_over):
+        if not (self.unsent or self.turn_is_over):
             self.transport.pause_reading()
         reason[0] = True
 
@@ -201,25 +194,8 @@ cdef class Session:
         if not reason[0]:
             return
         reason[0] = False
-        if self.h2 != NULL and not (self.unsent or self.crowded or self.turn_is_over):
+        if self.h2 != NULL and not (self.unsent or self.turn_is_over):
             self.transport.resume_reading()
-
-    cdef void unary_ended(self):
-        self.unary_running -= 1
-        if self.crowded and 2 * self.unary_running < UNARY_RUNNING_MAX:
-            self.resume_for(&self.crowded)
-
-    cdef limit_unread(self, size_t queued_before):
-        """Count an answer that was just queued. A last resort where `defer` cannot help: the answer to a write cannot wait.
-
-        The answer that crosses the connection's limit does not count: a list may have any size.
-        """
-        if queued_before <= self.endpoint.queued_bytes_max:
-            self.excess_bytes = 0
-        elif self.excess_bytes <= EXCESS_BYTES_MAX or queued_before <= self.endpoint.queued_bytes_max + EXCESS_BYTES_MAX:
-            self.excess_bytes += min(self.queued_unary_bytes - queued_before, COUNTED_ANSWER_BYTES_MAX)
-        elif not self.closing and self.endpoint.server and shared_excess_bytes(self.endpoint) > SHARED_EXCESS_BYTES_MAX:
-            self.abort(UNREAD_REASON)
 
     # ---- sending
 
@@ -268,10 +244,6 @@ cdef class Session:
                 self.flush_later()
         if self.events and not self.dispatching:
             self.dispatch()
-        if self.h2 == NULL:
-            return
-        if self.postponed:
-            self.maybe_dispatch_postponed()
         if self.h2 != NULL and (self.parted or not nghttp2_session_want_read(self.h2) and not nghttp2_session_want_write(self.h2)):
             self.close()
 
@@ -334,7 +306,6 @@ cdef class Session:
         cdef PyObject *at = self.first_open
         if not self.endpoint.server:
             return
-        self.reserve_queue = None
         while at != NULL:
             (<Stream>at).drop_upload()
             at = (<Stream>at).next_open
@@ -419,54 +390,31 @@ cdef class Session:
             self.last_error = "too many pings"
             self.terminate(ENHANCE_YOUR_CALM, b"too_many_pings")
 
-    cdef void note_progress(self, double now):
-        """Record the time of progress since the last sweep: the clock is read here, not for each frame."""
-        if self.crowded:
-            # This side does not read, so the peer is not late.
-            self.last_read = self.headers_at = now
-        if self.reads != self.swept_reads:
-            self.swept_reads = self.reads
-            self.last_read = now
-        if self.data_frames != self.swept_data_frames or self.queued_bytes == 0:
-            self.swept_data_frames = self.data_frames
-            self.last_progress = now
+    # ---- the memory budget
 
-    # ---- windows
+    cdef open_accounts(self):
+        self.accounts = self.endpoint.budget.open_accounts(self.peer)
+        self.calls = Meter(self.accounts.calls)
+        self.responses = Meter(self.accounts.responses)
+        self.lists = Meter(self.accounts.lists)
+        self.streams = Meter(self.accounts.streams)
+        self.endpoint.budget.stalls.connections[self] = None
 
-    cdef void consume(self, size_t size):
-        """Return received bytes to the connection window, or withhold them while too much is pending."""
-        if self.pending_bytes > self.endpoint.pending_bytes_max:
-            self.withheld += size
-        else:
-            nghttp2_session_consume_connection(self.h2, size)
-
-    cdef void release_withheld(self):
-        if self.h2 != NULL and self.pending_bytes <= self.endpoint.pending_bytes_max:
-            nghttp2_session_consume_connection(self.h2, self.withheld)
-            self.withheld = 0
-            self.mark_dirty()
-
-    cdef void grant_waiting(self):
-        """A stream has released its reserve: the next ones in the queue may upload."""
-        cdef Stream call
-        while self.reserve_queue:
-            call = <Stream>next(iter(self.reserve_queue))
-            if self.reserved_bytes + call.partial_need > self.endpoint.reserve_bytes_max:
-                return
-            del self.reserve_queue[call]
-            call.grant()
-            self.mark_dirty()
+    def find_holders(self, pool):
+        """Implements `flow.stalls.Connection`."""
+        return [(call, size) for call in self.open_calls() if (size := (<Stream>call).count_held(pool))]
 
     cdef void adjust_stream_windows(self):
-        """Narrow all stream windows while many uploads wait for a reserve, and widen them when none waits."""
+        """Narrow all stream windows while the connection holds too much that came without a grant."""
         cdef nghttp2_settings_entry entry
         cdef int32_t wanted = self.stream_window_bytes
         # One change at a time: nghttp2 keeps each until it is acknowledged.
-        if self.h2 == NULL or not self.endpoint.server or not self.settings_acknowledged:
+        if self.h2 == NULL or not self.settings_acknowledged:
             return
-        if len(self.reserve_queue) > WIDE_UPLOADS_MAX:
+        if self.is_crowded:
+            self.crowded_bytes = self.calls.counted
             wanted = NARROW_WINDOW_BYTES
-        elif not self.reserve_queue:
+        elif 2 * self.calls.counted < self.crowded_bytes:
             wanted = self.endpoint.stream_window_bytes
         if wanted == self.stream_window_bytes:
             return
@@ -487,7 +435,7 @@ cdef class Session:
                 continue
             # This returns the bytes that are consumed already.
             nghttp2_session_consume_stream(self.h2, call.id, 0)
-            call.ask_reserve()
+            call.ask_window()
 
     # ---- streams
 
@@ -495,6 +443,7 @@ cdef class Session:
         cdef Stream stream = Stream.__new__(Stream)
         stream.session = self
         stream.id = stream_id
+        stream.output = UNCOUNTED
         return stream
 
     cdef void link(self, Stream stream):
@@ -580,7 +529,7 @@ cdef class Session:
             return self.last_turn_seconds
         if self.glitch_tokens < self.endpoint.glitch_burst - OFFENCES_FORGIVEN:
             return SHORT_TURN_SECONDS_MAX
-        if self.endpoint.server and self.queued_bytes > self.endpoint.queued_bytes_max:
+        if self.streams.is_crowded():
             return SHORT_TURN_SECONDS_MAX
         return TURN_SECONDS_MAX
 
@@ -604,54 +553,21 @@ cdef class Session:
             self.end_turn()  # or the loop would read from the socket in this same turn
 
     cdef start_unary(self, Stream call):
-        """A complete request: call its handler, unless the call is over or the client has too many unread responses."""
+        """A complete request: call its handler, unless the call is over."""
         if call.closed or call.answered:
             call.settle()
             return
-        if self.queued_unary_bytes > self.endpoint.queued_bytes_max and not call.method.is_urgent:
-            # Every open call may wait. Only cancelled ones, which stay in the list, can fill it.
-            if len(self.postponed) < <long>self.endpoint.streams_max:
-                self.postponed.append(call)
-            else:
-                call.reset(REFUSED_STREAM)
+        if call.compressed and not call.maybe_inflate_request():
             return
-        if call.compressed:
-            call.message = call.inflated(call.message, True)
-            if call.message is None:
-                return
-            call.compressed = False
         call.slot = True
         self.running += 1
-        self.unary_running += 1
-        if self.unary_running > UNARY_RUNNING_MAX and self.endpoint.loop is not None:
-            self.pause_for(&self.crowded)
-        if not call.begun:
-            call.begun = True
-            call.method.begin(call)
+        call.method.begin(call)
         try:
             call.method.handler(call)
         except EtcdError as error:
             call.fail(error.code, error.text)
         except Exception as error:
             self.endpoint.hooks.failed(call, error)
-
-    cdef maybe_dispatch_postponed(self):
-        cdef Stream call
-        cdef Py_ssize_t looked_at = 0
-        cdef int retried = 0
-        if self.dispatching or self.turn_is_over or 2 * self.queued_unary_bytes > self.endpoint.queued_bytes_max:
-            return
-        for call in self.postponed:
-            looked_at += 1
-            call.raise_event(EVENT_REQUEST)
-            # Cancelled ones are only cleaned up: they produce no answer that would trigger the next retry.
-            if not call.closed and not call.answered:
-                retried += 1
-                if retried == RETRIED_AT_ONCE_MAX:
-                    break
-        del self.postponed[:looked_at]
-        self.dispatch()
-        self.mark_dirty()
 
     cdef deliver(self, Stream call, uint32_t events):
         """Deliver all events except a plain unary request, in their required order."""
@@ -706,7 +622,7 @@ cdef class Session:
             message, compressed = call.inbox.pop(0)
             size = PyBytes_GET_SIZE(message) + (0 if call.plain else 5)
             if not call.gone:
-                call.unhold(size)
+                call.count_input(-<ssize_t>size)
             if wants_more(call):
                 message = call.inflated(message, compressed)
                 if message is not None:
@@ -768,20 +684,16 @@ cdef class Session:
         """Check that the counters agree with the streams."""
         cdef PyObject *at = self.first_open
         cdef Stream call
-        cdef size_t held = 0, reserved = 0, queued = 0, queued_unary = 0
+        cdef size_t held = 0, queued = 0
         cdef long count = 0
         while at != NULL:
             call = <Stream>at
             at = call.next_open
             held += call.held
-            reserved += call.reserved
             queued += call.queued_bytes
-            if not call.streaming:
-                queued_unary += call.queued_bytes
             count += 1
-        for name, mine, theirs in (("held", self.held_bytes, held), ("reserved", self.reserved_bytes, reserved),
-                                   ("queued", self.queued_bytes, queued), ("open", self.open_streams, count),
-                                   ("queued unary", self.queued_unary_bytes, queued_unary)):
+        for name, mine, theirs in (("held", self.held_bytes, held), ("queued", self.queued_bytes, queued),
+                                   ("open", self.open_streams, count)):
             if mine != theirs:
                 raise InvariantError(f"session counts {mine} {name}, its streams {theirs}")
 

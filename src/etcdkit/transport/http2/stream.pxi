@@ -1,7 +1,5 @@
-# One call: its header fields, its incoming and outgoing messages, and its share of the session's byte counters.
+# One call: its header fields, its incoming and outgoing messages, and its share of the memory budget.
 # Longer than 500 lines because Cython wants all methods of a class in one place.
-
-import cython
 
 
 @cython.freelist(512)
@@ -11,7 +9,7 @@ cdef class Stream:
     def __dealloc__(self):
         Py_XDECREF(self.partial)
         # If a handler dropped a cancelled call without answering it, the call ends here.
-        if self.session is not None:
+        if self.session is not None and self.session.calls is not None:
             self.release_slot()
             self.settle()
 
@@ -27,17 +25,8 @@ cdef class Stream:
         return self.session
 
     @property
-    def is_crowded(self):
-        """True while more unsent data is queued on the connection than allowed: its streams must pause."""
-        return self.session.queued_bytes > self.session.endpoint.queued_bytes_max
-
-    cpdef bint has_room(self, size_t size):
-        """Return whether a message of so many bytes may be written. So that stalled streams do not starve the others, a call
-        with nothing unsent may still write small messages, up to twice the connection's limit."""
-        cdef size_t most = self.session.endpoint.queued_bytes_max
-        if self.session.queued_bytes <= most:
-            return True
-        return self.queued_bytes == 0 and size <= LITTLE_BYTES and self.session.queued_bytes <= 2 * most
+    def accounts(self):
+        return self.session.accounts
 
     @property
     def deadline(self):
@@ -102,12 +91,7 @@ cdef class Stream:
         if self.inbox is None:
             self.inbox = []
         self.inbox.append((PyBytes_FromStringAndSize(<char *>data, size), False))
-        self.held += size
-        self.session.held_bytes += size
-        if self.session.held_bytes > self.session.endpoint.held_bytes_max:
-            self.ignoring = True
-            nghttp2_submit_rst_stream(self.session.h2, 0, self.id, REFUSED_STREAM)
-            return 0
+        self.count_input(size)
         self.raise_event(EVENT_MESSAGES)
         return 0
 
@@ -126,17 +110,16 @@ cdef class Stream:
                 data += part
                 size -= part
                 if self.prefix_have < 5:
-                    self.held += part
-                    self.session.held_bytes += part
+                    self.count_input(part)
                     return 0
-                self.unhold(had)
+                self.count_input(-<ssize_t>had)
                 self.begin_message()
                 if self.ignoring:
                     return 0
                 if self.prefix_have == 0:
                     continue  # an empty message: it is complete already
                 if size == 0:
-                    self.ask_reserve()
+                    self.ask_window()
                     return 0
             part = min(size, self.partial_need - self.partial_have)
             if part == self.partial_need:
@@ -173,42 +156,36 @@ cdef class Stream:
             room = min(self.partial_need, max(wanted, <size_t>self.session.stream_window_bytes))
             self.partial = PyBytes_New(NULL, room)
             self.partial_room = room
-            self.ask_reserve()
-            if self.ignoring:
-                return 0
+            self.ask_window()
         if wanted > self.partial_room:
-            # A message with a reserve gets its whole buffer at once (4 MiB at most, then doubling).
+            # A message with a grant gets its whole buffer at once (4 MiB at most, then doubling).
             room = max(wanted, 2 * self.partial_room)
-            if self.reserved:
+            if self.has_window:
                 room = max(room, min(self.partial_need, <size_t>(4 << 20)))
             room = min(room, self.partial_need)
             _PyBytes_Resize(&self.partial, room)
             self.partial_room = room
         memcpy(bytes_data(self.partial) + self.partial_have, data, size)
         self.partial_have = wanted
-        self.held += size
-        self.session.held_bytes += size
+        if self.has_window:
+            self.session.uploaded_bytes += size
+        else:
+            self.count_input(size)
         if self.partial_have == self.partial_need:
             whole = <bytes>self.partial
-            Py_DECREF(whole)
-            self.partial = NULL
-            self.unhold(self.partial_have)
+            self.free_partial()
             return self.complete_message(whole)
-        if self.session.held_bytes > self.session.endpoint.held_bytes_max:
-            self.ignoring = True
-            self.drop_partial()
-            nghttp2_submit_rst_stream(self.session.h2, 0, self.id, REFUSED_STREAM)
         return 0
 
     cdef int complete_message(self, bytes message) except -1:
-        cdef Session session = self.session
         cdef size_t size = PyBytes_GET_SIZE(message)
         self.prefix_have = 0
         self.partial_need = 0
-        self.partial_have = 0
         # The window keeps its granted size: nghttp2 cannot shrink it without errors in its accounting. What such a stream sends
-        # later without a reserve is limited by held_bytes_max.
-        self.release_reserve()
+        # later without a grant is counted like all such data.
+        if self.streaming or not self.has_window:
+            self.release_claim()
+        self.has_window = False
         if self.method is not None:
             self.method.messages_received += 1
             self.method.bytes_received += size
@@ -217,41 +194,48 @@ cdef class Stream:
                 self.inbox = []
             self.inbox.append((message, self.compressed))
             # Subtracted when the handler has taken it; the stream's window is returned then, too.
-            self.held += size + 5
-            session.held_bytes += size + 5
+            self.count_input(size + 5)
             self.raise_event(EVENT_MESSAGES)
             return 0
         self.message = message
         self.ignoring = True
-        if session.endpoint.server:
-            self.pending = size
-            session.pending_bytes += size
+        if self.session.endpoint.server:
+            if self.claim is None:
+                self.count_pending(size)
             self.raise_event(EVENT_REQUEST)
         return 0
 
-    cdef int ask_reserve(self) except -1:
-        """Ask for extra window for a message that is too large for the stream's window: now, or after other streams."""
-        cdef Session session = self.session
-        cdef Endpoint endpoint = session.endpoint
-        if self.reserved or self.waits_for_reserve or 2 * (self.partial_need + 5) <= <size_t>session.stream_window_bytes:
+    cdef int ask_window(self) except -1:
+        """Claim room for a message that is too large for the stream's window."""
+        if self.has_window or self.claim is not None or 2 * (self.partial_need + 5) <= <size_t>self.session.stream_window_bytes:
             return 0
-        if not session.reserve_queue and session.reserved_bytes + self.partial_need <= endpoint.reserve_bytes_max:
-            self.grant()
-            return 0
-        self.waits_for_reserve = True
-        if session.reserve_queue is None:
-            session.reserve_queue = collections.OrderedDict()
-        session.reserve_queue[self] = None
+        if self.maybe_claim(self.partial_need):
+            self.open_window()
         return 0
 
-    cdef void grant(self):
+    cdef bint maybe_claim(self, size_t size) except -1:
+        """Return whether there is room for a request now; if not, `on_granted` follows."""
+        if self.session.accounts is None:
+            return True
+        if self.claim is None or self.claim.size < REQUEST_COPIES * size:
+            self.release_claim()
+            self.claim = self.session.accounts.uploads.claim(REQUEST_COPIES * size, self.on_granted)
+        return self.claim.is_granted
+
+    def on_granted(self):
+        if self.message is None:
+            self.open_window()
+        else:
+            self.raise_event(EVENT_REQUEST)
+        self.session.mark_dirty()
+
+    cdef void open_window(self):
         cdef nghttp2_session *h2 = self.session.h2
         cdef int64_t missing, window
-        self.waits_for_reserve = False
-        self.reserved = self.partial_need
-        self.session.reserved_bytes += self.reserved
+        self.has_window = True
+        self.count_input(-<ssize_t>self.partial_have)
         # Until the peer acknowledges our SETTINGS, the stream counts from HTTP/2's initial window, and shrinks by the difference
-        # afterwards: the grant must be enough then, too.
+        # afterwards: the grant must be enough then, too. This also covers a negative window, which nghttp2 reports as 0.
         missing = self.partial_need + <size_t>self.session.endpoint.stream_window_bytes + <size_t>DEFAULT_WINDOW_BYTES
         # What the peer may still send counts, not the window's size: nghttp2 returns consumed bytes only in steps of half a
         # window. So a window grows to at most twice what the largest message needs.
@@ -260,38 +244,28 @@ cdef class Stream:
             window = nghttp2_session_get_stream_effective_local_window_size(h2, self.id) + missing
             nghttp2_session_set_local_window_size(h2, 0, self.id, <int32_t>min(window, <int64_t>0x7FFFFFFF))
 
-    cdef void release_reserve(self):
-        """Return the reserve, or stop waiting for one."""
-        if not self.reserved and not self.waits_for_reserve:
-            return
-        if self.waits_for_reserve and self.session.reserve_queue is not None:
-            self.session.reserve_queue.pop(self, None)
-        self.waits_for_reserve = False
-        self.session.reserved_bytes -= self.reserved
-        self.reserved = 0
-        if self.session.reserve_queue and self.session.h2 != NULL:
-            self.session.grant_waiting()
+    cdef void release_claim(self):
+        if self.claim is not None:
+            self.claim.release()
+            self.claim = None
+            if self.message is not None:  # it stays in memory as long as the call
+                self.count_pending(PyBytes_GET_SIZE(self.message))
 
-    cdef void unhold(self, size_t size):
-        self.held -= size
-        self.session.held_bytes -= size
-
-    cdef void drop_partial(self):
-        """Drop the incomplete message and all received bytes, and correct the counters."""
+    cdef void free_partial(self):
         Py_XDECREF(self.partial)
         self.partial = NULL
-        self.unhold(self.held)
-        self.release_reserve()
+        if not self.has_window:
+            self.count_input(-<ssize_t>self.partial_have)
+        self.partial_have = 0
 
     cdef void drop_upload(self):
         """Drop the message that is being received, and ignore further ones; complete messages stay."""
         self.ignoring = True
-        if self.partial != NULL:
-            Py_XDECREF(self.partial)
-            self.partial = NULL
-            self.unhold(self.partial_have)
-            self.partial_have = self.partial_need = 0
-            self.release_reserve()
+        if self.partial_need:
+            self.free_partial()
+            self.partial_need = 0
+            self.has_window = False
+            self.release_claim()
 
     cdef int refuse(self, int reason, uint32_t value) except -1:
         """Ignore the rest of this call; `hooks.refused` sends the reason to the client."""
@@ -306,6 +280,41 @@ cdef class Stream:
 
     # ---- byte counters
 
+    cdef void count_input(self, ssize_t change):
+        self.held += change
+        self.session.held_bytes += change
+        self.session.calls.add(change)
+
+    cdef void count_pending(self, ssize_t change):
+        self.pending += change
+        self.session.calls.add(change)
+
+    cdef size_t count_held(self, pool):
+        """Return the bytes of `pool` that are freed only if the client goes on."""
+        if self.has_window and self.claim.account.pool is pool:
+            return self.claim.size
+        return self.queued_bytes if self.output.account is not None and self.output.account.pool is pool else 0
+
+    @property
+    def progress(self):
+        """See `flow.stalls.Holder`. A stream that only waits for its turn on a slow link has that of its connection."""
+        if self.has_window:
+            return self.session.uploaded_bytes
+        if not self.gone and nghttp2_session_get_stream_remote_window_size(self.session.h2, self.id) > 0:
+            return self.sent_bytes + self.session.data_frames
+        return self.sent_bytes
+
+    cpdef shed(self):
+        """Reset the stream, and free its memory now: a status would wait behind the unread data.
+
+        Go's client repeats a call after REFUSED_STREAM, and resumes a watch after INTERNAL_ERROR.
+        """
+        self.is_shed = True
+        self.finishing = False
+        self.reset(INTERNAL_ERROR if self.slot or self.started else REFUSED_STREAM)
+        self.drop_upload()
+        self.drop_output()
+
     cdef void raise_event(self, uint32_t event):
         if not self.events:
             self.session.events.append(self)
@@ -316,18 +325,14 @@ cdef class Stream:
         if self.slot:
             self.slot = False
             self.session.running -= 1
-            if not self.streaming:
-                self.session.unary_ended()
             if self.gone:
                 self.session.zombies -= 1
 
     cdef void settle(self):
-        """The handler no longer needs the request's bytes."""
-        if self.pending:
-            self.session.pending_bytes -= self.pending
-            self.pending = 0
-            if self.session.withheld:
-                self.session.release_withheld()
+        """No handler needs the request any more."""
+        self.release_claim()
+        if self.gone:
+            self.count_pending(-<ssize_t>self.pending)
 
     cdef void count_end(self, int code):
         if self.method is not None:
@@ -343,6 +348,15 @@ cdef class Stream:
         if message is None and self.session.endpoint.server:
             self.session.glitch(BAD_COMPRESSION_COST)
         return message
+
+    cdef bint maybe_inflate_request(self) except -1:
+        """Return whether the unary request is plain now. If it must wait for room, it stays compressed."""
+        plain = self.inflated(self.message, True)
+        if plain is None or (len(plain) > CALL_BYTES and not self.maybe_claim(len(plain))):
+            return False
+        self.message = plain
+        self.compressed = False
+        return True
 
     cdef object deflated(self, object message):
         """Compress an answer if, and as, the request was compressed (like grpc-go)."""
@@ -372,7 +386,11 @@ cdef class Stream:
 
     cpdef respond(self, object message):
         """Answer a unary call: headers, one framed message (bytes, or a list of bytes), status OK."""
-        cdef size_t queued_before = self.session.queued_unary_bytes
+        cdef size_t size = size_of(message)
+        if not (self.closed or self.answered or self.streaming):
+            self.output = self.session.responses if size <= RESPONSE_BYTES_MAX else self.session.lists
+            if size > CALL_BYTES and self.output.maybe_shed(size):
+                self.shed()
         if self.closed:
             self.release_slot()
             self.settle()
@@ -386,7 +404,6 @@ cdef class Stream:
         if self.watched:
             self.session.endpoint.forget_deadline(self)
         self.queue_message(message)
-        self.session.limit_unread(queued_before)
         self.count_end(0)
         if not self.started:
             self.submit_head()
@@ -395,15 +412,6 @@ cdef class Stream:
         self.release_slot()
         self.settle()
         self.session.mark_dirty()
-
-    def defer(self):
-        """Call the handler again once the client has read more, if it has too many unread responses; return whether."""
-        cdef Session session = self.session
-        if self.closed or self.answered or self.streaming or session.queued_unary_bytes <= session.endpoint.queued_bytes_max:
-            return False
-        self.release_slot()
-        session.postponed.append(self)
-        return True
 
     cpdef fail(self, int code, str text):
         """End the call with a status that is not OK."""
@@ -437,6 +445,7 @@ cdef class Stream:
 
     cpdef bint write(self, object message) except -1:
         """Queue one message (bytes, or a list of bytes). False: above the high mark, wait for on_drain (or the call is over)."""
+        cdef bint had_unsent = self.queued_bytes > 0
         if self.closed or self.answered or self.finishing:
             return False
         if not self.started:
@@ -444,7 +453,7 @@ cdef class Stream:
         self.queue_message(message if self.encoding is None else self.deflated(message))
         self.wake()
         self.session.mark_dirty()
-        if self.queued_bytes > self.session.endpoint.high_mark_bytes:
+        if self.queued_bytes > self.session.endpoint.high_mark_bytes or (had_unsent and self.output.is_crowded()):
             self.above_mark = True
             return False
         return True
@@ -457,12 +466,12 @@ cdef class Stream:
                 self.wake()
                 self.session.mark_dirty()
             return
+        self.drop_upload()
         if not self.closed:
             if self.answered:
                 raise InvariantError(f"call {self.path!r} is ended twice, now with code {code}")
             self.answered = True
             self.finishing = True
-            self.ignoring = True
             self.session.endpoint.forget_deadline(self)
             self.trailer_status = b"%d" % code
             self.trailer_message = percent_encode(text) if text else b""
@@ -479,22 +488,20 @@ cdef class Stream:
     cdef void count_queued(self, ssize_t change) noexcept:
         self.queued_bytes += change
         self.session.queued_bytes += change
-        if not self.streaming:
-            self.session.queued_unary_bytes += change
 
     cdef int queue_message(self, object message) except -1:
-        cdef size_t size = 0 if self.plain else 5
-        if type(message) is bytes:
-            size += PyBytes_GET_SIZE(message)
-        else:
-            for part in <list?>message:
-                size += PyBytes_GET_SIZE(<bytes?>part)
+        cdef size_t size = size_of(message) + (0 if self.plain else 5)
         if size > <size_t>0xFFFFFFFF + 5:
             raise InvariantError(f"a message of {size} bytes cannot be framed")
         if self.method is not None:
             self.method.messages_sent += 1
             self.method.bytes_sent += size - 5
         self.count_queued(size)
+        if type(message) is bytes:
+            self.output.hold(<bytes>message)
+        else:
+            for part in <list>message:
+                self.output.hold(<bytes>part)
         if self.chunk is None and self.prefix_left == 0 and not self.outbox:
             return self.load_message(message)
         if self.outbox is None:
@@ -504,16 +511,12 @@ cdef class Stream:
 
     cdef int load_message(self, object message) except -1:
         """Make `message` the one that is copied to frames."""
-        cdef size_t size = 0
+        cdef size_t size = size_of(message)
         cdef uint8_t *p = self.prefix_out
         if type(message) is bytes:
-            size = PyBytes_GET_SIZE(message)
             self.chunk = <bytes>message if size else None
         else:
-            self.chunks = <list>message
-            self.chunk_next = 0
-            for part in self.chunks:
-                size += PyBytes_GET_SIZE(part)
+            self.chunks = (<list>message)[::-1]
             self.next_chunk()
         self.chunk_off = 0
         p[0] = 1 if self.encoding is not None and self.session.endpoint.server and self.encoding != b"identity" else 0
@@ -525,18 +528,21 @@ cdef class Stream:
         return 0
 
     cdef void next_chunk(self):
-        """Continue with the next non-empty chunk of the message; `chunk` is None after the last."""
+        """Free `chunk`, and continue with the next non-empty one of the message; `chunk` is None after the last."""
+        if self.chunk is not None:
+            self.output.drop(self.chunk)
         self.chunk = None
         self.chunk_off = 0
-        while self.chunks is not None:
-            if self.chunk_next == len(self.chunks):
-                self.chunks = None
-                return
-            self.chunk = <bytes>self.chunks[self.chunk_next]
-            self.chunk_next += 1
-            if PyBytes_GET_SIZE(self.chunk):
-                return
-            self.chunk = None
+        while self.chunks and self.chunk is None:
+            self.chunk = <bytes>self.chunks.pop() or None
+
+    cdef void drop_output(self):
+        while self.chunk is not None or self.outbox:
+            if self.chunk is None:
+                self.load_message(self.outbox.popleft())
+            self.next_chunk()
+        self.prefix_left = 0
+        self.count_queued(-<ssize_t>self.queued_bytes)
 
     cdef size_t take_out(self, uint8_t *buffer, size_t room):
         """Copy queued bytes into the frame that nghttp2 is building."""
@@ -560,6 +566,7 @@ cdef class Stream:
             else:
                 break
         self.count_queued(-<ssize_t>done)
+        self.sent_bytes += done
         return done
 
     cdef bint has_output(self):
@@ -606,6 +613,15 @@ cdef class Stream:
         set_field(&fields[0], b"grpc-status", self.trailer_status)
         set_field(&fields[1], b"grpc-message", self.trailer_message)
         return check_submit(nghttp2_submit_trailer(self.session.h2, self.id, fields, 2))
+
+
+cdef size_t size_of(object message):
+    cdef size_t size = 0
+    if type(message) is bytes:
+        return PyBytes_GET_SIZE(message)
+    for part in <list?>message:
+        size += PyBytes_GET_SIZE(<bytes?>part)
+    return size
 
 
 # ---- header fields. Those of every answer are constants that live as long as the module: nghttp2 need not copy them.

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from etcdkit.api.traffic.limits import CALL_BYTES, CLIENTS_MAX, HELD_BYTES_MAX, HOLD_SECONDS_MIN, ClientLimits
+from etcdkit.api.traffic.limits import CLIENTS_MAX, HOLD_SECONDS_MIN, ClientLimits
 from etcdkit.api.traffic.visit import Visit
 from etcdkit.client.rpc import method
 from etcdkit.embed.settings.errors import StartError
@@ -124,17 +124,15 @@ def test_many_clients_take_bounded_memory_and_do_not_free_the_flooder():
     assert admitted(limits) == 0
 
 
-def test_refusals_are_held_back_within_deadlines_and_a_bound_of_memory():
+def test_refusals_are_held_back_within_deadlines():
     (loop, limits), refused = make_limits(requests=1), []
-    limits.hold(0, loop.now + 0.01, lambda: refused.append("hurried"))
-    limits.hold(HELD_BYTES_MAX - 2 * CALL_BYTES, None, lambda: refused.append("large"))
-    limits.hold(0, None, lambda: refused.append("no room"))
-    assert refused == ["no room"]
+    limits.hold(loop.now + 0.01, lambda: refused.append("hurried"))
+    limits.hold(None, lambda: refused.append("patient"))
+    assert refused == []
     assert loop.timers[0][0] < 0.01 and loop.timers[1][0] >= HOLD_SECONDS_MIN
     for _, release in loop.timers:
         release()
-    limits.hold(0, None, lambda: refused.append("room again"))
-    assert refused == ["no room", "hurried", "large"]
+    assert refused == ["hurried", "patient"]
 
 
 def test_all_apis_share_one_limit_and_nothing_is_proposed_above_it(tmp_path):

@@ -14,7 +14,7 @@ class FakeCall:
         self.deadline: float | None = None
         self.closed = False
         self.connection: object = self
-        self.is_crowded = False
+        self.accounts = None
         self.room = room
         self.written: list[bytes] = []
         self.status: tuple[int, str] | None = None
@@ -23,12 +23,6 @@ class FakeCall:
 
     def peer_common_name(self) -> bytes | None:
         return None
-
-    def has_room(self, size: int) -> bool:
-        return not self.is_crowded
-
-    def defer(self) -> bool:
-        return False
 
     def metadata(self, name: bytes) -> bytes | None:
         return self._metadata.get(name)

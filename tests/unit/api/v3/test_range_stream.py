@@ -19,6 +19,7 @@ from tests.unit.api.v3.auth_calls import open_auth_world
 from tests.unit.api.v3.fake_call import FakeCall
 from tests.unit.embed.running_server import running_server
 from tests.unit.event_loop import run, until
+from tests.unit.transport.flow import by_hand
 
 PATH = b"/etcdserverpb.KV/RangeStream"
 KEYS = 20
@@ -99,34 +100,23 @@ def test_a_reader_who_takes_nothing_costs_one_message(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_on_a_crowded_connection_nothing_is_made(tmp_path: Path) -> None:
-    """Each of its thousands of streams would cost a message."""
+def test_without_room_in_the_budget_nothing_is_made(tmp_path: Path) -> None:
+    """Each of thousands of streams would cost a message."""
 
     async def scenario() -> None:
         async with running_server(tmp_path) as (server, api):
             await fill(server)
-            first, second, elsewhere = FakeCall(room=1), FakeCall(room=1), FakeCall(room=1)
-            second.connection = first.connection
-            first.is_crowded = second.is_crowded = True
-            handlers = [begin(api, call, ALL) for call in (first, second, elsewhere)]
-            await until(lambda: len(elsewhere.written) == 1)
-            await server.service.wait_linearizable()
-            assert not first.written and not second.written
+            release = by_hand.fill(server.budget, "streams")
+            cancelled, patient = FakeCall(), FakeCall()
+            handlers = [begin(api, call, ALL) for call in (cancelled, patient)]
+            await until(lambda: server.budget.streams.waiting_count == 2)
+            handlers[0].on_close(8)
+            await until(lambda: server.budget.streams.waiting_count == 1)
+            assert not patient.written
 
-            first.is_crowded = False
-            await until(lambda: len(first.written) == 1)  # it was its turn first
-            await server.service.wait_linearizable()
-            assert not second.written
-            second.is_crowded = False
-            await until(lambda: len(second.written) == 1)
-
-            handlers[0].on_close(8)  # in the middle: the others go on
-            first.closed = True
-            for call, handler in ((second, handlers[1]), (elsewhere, handlers[2])):
-                call.room = 100
-                handler.on_drain()
-                await until(lambda call=call: call.status is not None)  # type: ignore[misc]
-            assert second.status == elsewhere.status == (0, "")
+            release()
+            await until(lambda: patient.status == (0, ""))
+            assert not cancelled.written and not by_hand.in_use(server.budget)
 
     run(scenario())
 

@@ -8,11 +8,9 @@ import random
 import weakref
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from etcdkit.api.v3.paused_streams import PausedStreams
 from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.base.errors import EtcdError, NoLeader
@@ -20,10 +18,12 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.storage.backend import Backend
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.grpc import Call, GrpcServer, StreamMethod
 from etcdkit.transport.grpc.channel import Channel
 from tests.patience import PATIENCE_SECONDS
 from tests.unit.api.v3.fake_call import FakeCall
+from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 Response = rpc_pb2.WatchResponse
 
@@ -82,10 +82,11 @@ class Server:
             get_term=lambda: 3,
         )
         self.turns = Turns()
+        self.budget = Budget(16 * MIB, self.turns.call_soon)
         self.leader = True
         self.api = WatchApi(
             self.watches,
-            PausedStreams(self.turns),
+            self.budget,
             loop=self.turns,
             has_leader=lambda: self.leader,
             permission=NoSecrets(),
@@ -235,146 +236,43 @@ def test_slow_reader_is_neither_written_to_nor_read_from(server: Server) -> None
     assert values == [b"%d" % number for number in range(20)]
 
 
-def test_a_crowded_connection_is_told_nothing_and_nobody_on_it_misses_anything(server: Server) -> None:
-    first, second, elsewhere = FakeCall(), FakeCall(), FakeCall()
-    second.connection = first.connection
-    handlers = [server.open(call) for call in (first, second, elsewhere)]
-    for handler in handlers:
-        handler.on_message(create(key=b"a", range_end=b"c"))
-    for call in (first, second, elsewhere):
-        hear(call)
-
-    first.is_crowded = second.is_crowded = True
-    for number in range(20):
+def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_nothing(server: Server) -> None:
+    server.put(b"a", b"0")
+    release = fill(server.budget, "streams")
+    synced, behind = FakeCall(), [FakeCall() for _ in range(10)]
+    for call in [synced, *behind]:
+        server.open(call).on_message(create(key=b"a", start_revision=0 if call is synced else 1))
+        assert hear(call)[0].created
+    for number in range(1, 5):
         server.put(b"a", b"%d" % number)
         server.turns.run()
-        server.turns.wait()
-    assert not (first.written or second.written or first.is_reading or second.is_reading)
-    assert [len(response.events) for response in hear(elsewhere)] == [1] * 20
-    assert elsewhere.is_reading
+    assert len(hear(synced)) == 4 and not any(call.written for call in behind)
 
-    first.is_crowded = second.is_crowded = False
-    server.turns.wait()
-    assert first.is_reading and second.is_reading and not server.turns.later
-    server.put(b"b")
-    for call in (first, second):
-        told = [(event.kv.key, event.kv.value) for response in hear(call) for event in response.events]
-        assert told == [(b"a", b"%d" % number) for number in range(20)] + [(b"b", b"")]
+    release()
+    server.turns.run()
+
+    for call in behind:
+        assert [int(event.kv.value) for response in hear(call) for event in response.events] == list(range(5))
+    assert not in_use(server.budget)
 
 
-def test_a_call_that_finds_no_crowd_is_told_though_others_on_its_connection_wait(server: Server) -> None:
-    stalled, healthy = FakeCall(), FakeCall()
-    healthy.connection = stalled.connection
-    for call in (stalled, healthy):
-        server.open(call).on_message(create(key=b"a"))
-        hear(call)
-    stalled.is_crowded = True
-
-    for number in range(5):
-        server.put(b"a", b"%d" % number)
-        server.turns.wait()
-
-    assert len(hear(healthy)) == 5 and not stalled.written
-
-
-def test_calls_of_a_crowded_connection_go_on_one_after_the_other(server: Server) -> None:
-    """What one of them writes crowds the connection again."""
-    calls = [FakeCall() for _ in range(3)]
-    for call in calls:
-        call.connection = calls[0]
-        server.open(call).on_message(create(key=b"a"))
-        hear(call)
-        call.is_crowded = True
+def test_a_paused_call_can_cancel_a_watch_and_leaves_nothing_when_it_ends(server: Server) -> None:
     server.put(b"a")
-
-    for call in calls:
-        write = call.write
-
-        def write_and_crowd(message: bytes | list[bytes], write: Any = write) -> bool:
-            for each in calls:
-                each.is_crowded = True
-            return bool(write(message))
-
-        call.write = write_and_crowd  # type: ignore[method-assign]
-    for told in range(1, 4):
-        for call in calls:
-            call.is_crowded = False
-        server.turns.wait()
-        assert sum(len(call.written) for call in calls) == told
-    assert [len(hear(call)) for call in calls] == [1, 1, 1]
-
-
-def test_a_crowd_that_vanished_is_let_go(server: Server) -> None:
-    calls = [FakeCall() for _ in range(3)]
-    handlers = []
-    for call in calls:
-        call.connection = calls[0]
-        handlers.append(server.open(call))
-        handlers[-1].on_message(create(key=b"a"))
-    for call in calls:
-        call.is_crowded = True
-    server.put(b"a")
-    assert not any(call.is_reading for call in calls)
-    for handler in handlers:
-        handler.on_close(8)
-    server.turns.wait()
-
-    assert server.watches.stream_count == 0 and not server.turns.later
-    again = FakeCall()
-    again.connection = calls[0]
-    server.open(again).on_message(create(key=b"a"))
-    server.put(b"a")
-    assert len(hear(again)) == 2
-
-
-def test_calls_that_came_and_went_on_a_crowded_connection_leave_nothing(server: Server) -> None:
-    """A client that never reads may go on like this for as long as it likes."""
-    stuck = FakeCall()
-    stuck.is_crowded = True
-    handler = server.open(stuck)
-    handler.on_message(create(key=b"a"))
-    assert not stuck.is_reading
-
-    gone = []
-    for _ in range(10):
-        call = FakeCall()
-        call.connection, call.is_crowded = stuck.connection, True
-        gone.append(weakref.ref(call))
-        server.open(call).on_message(create(key=b"a"))
-        server.turns.wait()
-    del call
-    for closed in list(handler.streams.paused):
-        if closed is not handler:
-            closed.on_close(8)
-    del closed
-    gc.collect()
-    assert not any(call() for call in gone)
+    fill(server.budget, "streams")
+    call = FakeCall()
+    handler = server.open(call)
+    handler.on_message(create(key=b"a", start_revision=1))
+    server.turns.run()
+    assert handler.is_paused and call.is_reading
+    handler.on_message(cancel(0))
+    assert hear(call)[-1].canceled
 
     handler.on_close(8)
-    again = FakeCall()
-    again.connection = stuck.connection
-    server.open(again).on_message(create(key=b"a"))
-    server.turns.wait()
-    server.put(b"a")
-    assert len(hear(again)) == 2 and not server.turns.later
+    gone = weakref.ref(call)
+    del call, handler
+    gc.collect()
 
-
-def test_nothing_is_made_for_a_call_that_waits_for_its_end_on_a_crowded_connection(server: Server) -> None:
-    """Its deadline has passed; until its client takes what was written it stays."""
-    call = FakeCall()
-    server.open(call).on_message(create(key=b"a"))
-    call.is_crowded = True
-    server.put(b"a", b"0")
-    call.closed = True
-    for number in range(5):
-        server.tick(0.0)
-        server.put(b"a", b"%d" % number)
-        server.turns.wait()
-
-    call.is_crowded = False
-    call.take()
-    server.turns.later.pop()()
-    assert sum(len(response.events) for response in hear(call)) == 1, "what was kept"
+    assert gone() is None and server.budget.streams.waiting_count == 0
 
 
 def test_progress_notifications_come_by_tick(server: Server) -> None:
@@ -406,7 +304,7 @@ def test_over_a_real_connection(tmp_path: Path) -> None:
 async def watch_over_tcp(directory: Path) -> None:
     server = Server(directory)
     loop = asyncio.get_running_loop()
-    server.api = WatchApi(server.watches, PausedStreams(loop), loop=loop, has_leader=lambda: True)
+    server.api = WatchApi(server.watches, server.budget, loop=loop, has_leader=lambda: True)
     grpc = GrpcServer({b"/etcdserverpb.Watch/Watch": StreamMethod(server.api.open)}, loop=loop)
     tcp = await loop.create_server(grpc.connection, "127.0.0.1", 0)
     channel = Channel(f"127.0.0.1:{tcp.sockets[0].getsockname()[1]}")

@@ -26,7 +26,7 @@ class UnaryCall:
     """Notes its one answer, and that there is only one."""
 
     connection: object = None
-    is_crowded = False
+    accounts = None
 
     def __init__(self, message: bytes) -> None:
         self.user: object = None
@@ -44,12 +44,6 @@ class UnaryCall:
 
     def peer_common_name(self) -> bytes | None:
         return None
-
-    def has_room(self, size: int) -> bool:
-        return True
-
-    def defer(self) -> bool:
-        return False
 
     def metadata(self, name: bytes) -> bytes | None:
         return None

@@ -30,7 +30,7 @@ class Clients:
         self.member: MemberOnDisk
         self.answers: dict[int, list[Result]] = {}
         self.deliveries: list[list[int]] = []  # call ids that were answered together
-        self.deferred: set[int] = set()  # call ids of clients that do not read their responses
+        self.cancelled: set[int] = set()
         self.last_call_id = 0
 
     @property
@@ -81,7 +81,7 @@ class Clients:
 @asynccontextmanager
 async def open_clients(directory: Path, *, elect: bool = True, **settings: Any) -> AsyncIterator[Clients]:
     clients = Clients()
-    listener = ApiListener(deliver=clients.take, is_deferred=clients.deferred.__contains__)
+    listener = ApiListener(deliver=clients.take, is_cancelled=clients.cancelled.__contains__)
     async with open_member(directory, listener=listener, **settings) as member:
         clients.member = member
         if elect:

@@ -15,7 +15,7 @@ from tests.unit.server.member_on_disk import open_member
 def test_the_defaults_do_nothing() -> None:
     listener = ApiListener()
 
-    assert listener.is_wanted(1) and not listener.is_deferred(1)
+    assert listener.is_wanted(1) and not listener.is_cancelled(1)
     listener.deliver([])
     listener.tick(0.0)
     for name in ("cork", "flush", "write_events", "on_leaderless", "on_status_change", "on_failure"):

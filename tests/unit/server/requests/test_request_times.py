@@ -1,15 +1,10 @@
-"""Times of requests: their outcomes, and that nothing is kept of a request without a result."""
+"""Times of requests, by their outcomes."""
 
 from __future__ import annotations
 
-import asyncio
-
 from etcdkit.base.errors import Compacted, LeaseNotFound, Timeout
-from etcdkit.server.requests.listener import ApiListener
 from etcdkit.server.requests.request_times import RequestTimes
-from etcdkit.server.requests.responses import Responses
 from etcdkit.state.mvcc.answer import Answer
-from tests.unit.event_loop import run
 
 
 def test_a_write_fails_only_if_it_is_not_applied_and_a_read_with_any_error():
@@ -25,18 +20,3 @@ def test_a_write_fails_only_if_it_is_not_applied_and_a_read_with_any_error():
         ("Range", "false"): 7.0,
         ("Range", "true"): 6.0,
     }
-
-
-def test_a_deferred_read_is_forgotten():
-    async def scenario():
-        histograms = {}
-        responses = Responses(asyncio.get_running_loop(), RequestTimes(histograms, float))
-        responses.connect(ApiListener(is_deferred=lambda call_id: call_id == 1))
-        for call_id in (1, 2):
-            responses.times.begin(call_id, "Range")
-
-        assert [responses.is_deferred(call_id) for call_id in (1, 2)] == [True, False]
-        responses.deliver([(1, Answer(1, b"")), (2, Answer(1, b""))])
-        assert histograms["Range", "true"].count == 1
-
-    run(scenario())

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdkit.base.errors import (
+    Canceled,
     Compacted,
     LeaseNotFound,
     NoSpace,
@@ -124,7 +125,7 @@ def test_the_size_limit_of_a_request(tmp_path: Path, spare: int, error: type | N
     run(scenario())
 
 
-def test_too_many_unapplied_entries_refuse_more(tmp_path: Path) -> None:
+def test_too_many_unapplied_entries_make_writes_wait(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_clients(tmp_path) as clients:
             member = clients.member.raft
@@ -132,10 +133,12 @@ def test_too_many_unapplied_entries_refuse_more(tmp_path: Path) -> None:
             member.applied_index = member.committed_index - UNAPPLIED_ENTRIES_MAX
             taken = clients.put(b"a")
             member.applied_index -= 1
-            refused = clients.put(b"b")
+            delayed = clients.put(b"b")
+            assert clients.service.proposals_pending == 1
             member.applied_index = applied
+            clients.expire(asyncio.get_running_loop().time())
 
-            assert error_of(await clients.answer(refused)) is RequestTooManyRequests
+            assert isinstance(await clients.answer(delayed), Answer)
             assert isinstance(await clients.answer(taken), Answer)
 
     run(scenario())
@@ -143,7 +146,7 @@ def test_too_many_unapplied_entries_refuse_more(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("is_preferred", "unapplied", "error"),
-    [(False, 5_001, RequestTooManyRequests), (True, 10_000, LeaseNotFound), (True, 10_001, RequestTooManyRequests)],
+    [(False, 5_001, LeaseNotFound), (True, 10_000, LeaseNotFound), (True, 10_001, RequestTooManyRequests)],
 )
 def test_revocations_with_priority_pass_an_overload(tmp_path, is_preferred, unapplied, error):
     async def scenario():
@@ -154,9 +157,11 @@ def test_revocations_with_priority_pass_an_overload(tmp_path, is_preferred, unap
             put, revocation = clients.put(b"a"), clients.call_id()
             request = LeaseRevokeRequest(ID=1)
             clients.service.submit(revocation, kinds.LEASE_REVOKE, request, request.SerializeToString())
+            assert clients.service.proposals_pending == (unapplied == 10_000)
             member.applied_index = applied
+            clients.expire(asyncio.get_running_loop().time())
 
-            assert error_of(await clients.answer(put)) is RequestTooManyRequests
+            assert isinstance(await clients.answer(put), Answer)
             assert error_of(await clients.answer(revocation)) is error
 
     run(scenario())
@@ -323,20 +328,20 @@ def test_compaction_is_a_request_like_others(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_a_turn_sends_one_large_answer_and_skips_deferred_calls(tmp_path: Path) -> None:
+def test_a_turn_sends_one_large_answer_and_skips_cancelled_calls(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with open_clients(tmp_path) as clients:
             await clients.answer(clients.put(b"large", bytes(ANSWERED_BYTES_MAX + 1)))
             call_ids = [clients.range(RangeRequest(key=b"large")) for _ in range(4)]
-            clients.deferred.add(call_ids[2])
+            clients.cancelled.add(call_ids[2])
             await clients.answer(call_ids[3])
 
             assert [delivery for delivery in clients.deliveries if delivery[0] in call_ids] == [
                 [call_ids[0]],
                 [call_ids[1]],
-                [call_ids[3]],
+                [call_ids[2], call_ids[3]],
             ]
-            assert call_ids[2] not in clients.answers
+            assert error_of(await clients.answer(call_ids[2])) is Canceled
 
     run(scenario())
 

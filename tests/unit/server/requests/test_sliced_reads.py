@@ -6,9 +6,12 @@ from collections import deque
 from collections.abc import Callable, Generator
 
 from etcdkit.base.errors import Canceled, Compacted
-from etcdkit.server.requests.sliced_reads import READS_AT_ONCE_MAX, SlicedReads
+from etcdkit.server.requests.sliced_reads import READS_AT_ONCE_MAX, LargeRead, SlicedReads
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
+from etcdkit.state.mvcc.counters import Counters
+from etcdkit.transport.flow.budget import Budget
+from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 
 class Turns:
@@ -19,17 +22,25 @@ class Turns:
         self.delivered: list[tuple[int, Result]] = []
         self.slices: list[int] = []
         self.gone: set[int] = set()
-        self.defer: set[int] = set()
+        self.budget = Budget(128 * MIB, self.waiting.append)
+        self.counters = Counters()
         self.reads = SlicedReads(
             self.waiting.append,
             lambda call_id, result: self.delivered.append((call_id, result)),
-            lambda call_id: call_id not in self.gone,
-            lambda call_id: call_id in self.defer,
+            lambda call_id: call_id in self.gone,
+            self.counters,
         )
 
-    def steps(self, call_id: int, slices: int) -> Generator[None, None, Answer]:
+    def start(self, call_id: int, slices: int, *, size: int = 1, slice_bytes: int = 0) -> None:
+        accounts = self.budget.open_accounts("")
+        self.reads.start(
+            LargeRead(call_id, accounts, lambda: self.steps(call_id, slices, slice_bytes), size=size, cost=size)
+        )
+
+    def steps(self, call_id: int, slices: int, slice_bytes: int) -> Generator[None, None, Answer]:
         for _ in range(slices):
             self.slices.append(call_id)
+            self.counters.listed_bytes += slice_bytes
             yield
         return Answer(call_id, b"")
 
@@ -50,7 +61,7 @@ class Turns:
 
 def test_a_read_is_one_slice_per_turn() -> None:
     turns = Turns()
-    turns.reads.start(1, turns.steps(1, 3))
+    turns.start(1, 3)
     assert turns.slices == [], "nothing happens in the turn that asks"
 
     assert turns.turn_until_quiet() == 4
@@ -59,8 +70,8 @@ def test_a_read_is_one_slice_per_turn() -> None:
 
 def test_reads_take_turns() -> None:
     turns = Turns()
-    turns.reads.start(1, turns.steps(1, 3))
-    turns.reads.start(2, turns.steps(2, 2))
+    turns.start(1, 3)
+    turns.start(2, 2)
     turns.turn_until_quiet()
 
     assert turns.slices == [1, 2, 1, 2, 1]
@@ -70,7 +81,7 @@ def test_reads_take_turns() -> None:
 def test_many_readers_are_still_one_slice_per_turn() -> None:
     turns = Turns()
     for call_id in range(1, 6):
-        turns.reads.start(call_id, turns.steps(call_id, 2))
+        turns.start(call_id, 2)
     turns.turn()
 
     assert turns.slices == [1]
@@ -82,8 +93,8 @@ def test_a_mistake_ends_the_read_that_made_it_only() -> None:
         raise Compacted
 
     turns = Turns()
-    turns.reads.start(1, refuse())
-    turns.reads.start(2, turns.steps(2, 2))
+    turns.reads.start(LargeRead(1, turns.budget.common, refuse, size=1, cost=1))
+    turns.start(2, 2)
     turns.turn_until_quiet()
 
     assert [(call_id, type(result)) for call_id, result in turns.delivered] == [(1, Compacted), (2, Answer)]
@@ -92,7 +103,7 @@ def test_a_mistake_ends_the_read_that_made_it_only() -> None:
 def test_a_read_may_be_started_when_all_others_are_done() -> None:
     turns = Turns()
     for call_id in (1, 2):
-        turns.reads.start(call_id, turns.steps(call_id, 1))
+        turns.start(call_id, 1)
         turns.turn_until_quiet()
 
     assert turns.call_ids() == [1, 2]
@@ -100,8 +111,8 @@ def test_a_read_may_be_started_when_all_others_are_done() -> None:
 
 def test_a_stop_takes_the_unfinished_and_no_slice_follows() -> None:
     turns = Turns()
-    turns.reads.start(1, turns.steps(1, 1))
-    turns.reads.start(2, turns.steps(2, 5))
+    turns.start(1, 1)
+    turns.start(2, 5)
     for _ in range(3):
         turns.turn()
     sliced = len(turns.slices)
@@ -115,7 +126,7 @@ def test_only_so_many_answers_are_in_the_making_and_the_others_follow_in_order()
     turns = Turns()
     readers = list(range(1, READS_AT_ONCE_MAX + 4))
     for call_id in readers:
-        turns.reads.start(call_id, turns.steps(call_id, 3))
+        turns.start(call_id, 3)
     for _ in range(2 * READS_AT_ONCE_MAX):
         turns.turn()
     assert set(turns.slices) == set(readers[:READS_AT_ONCE_MAX])
@@ -128,7 +139,7 @@ def test_only_so_many_answers_are_in_the_making_and_the_others_follow_in_order()
 def test_a_reader_who_has_gone_costs_no_further_slice() -> None:
     turns = Turns()
     for call_id in range(1, READS_AT_ONCE_MAX + 3):
-        turns.reads.start(call_id, turns.steps(call_id, 3))
+        turns.start(call_id, 3)
     turns.turn()
     turns.gone = {1, READS_AT_ONCE_MAX + 1}
     turns.turn_until_quiet()
@@ -142,19 +153,37 @@ def test_a_stop_takes_those_who_wait_to_begin_too() -> None:
     turns = Turns()
     readers = list(range(1, READS_AT_ONCE_MAX + 3))
     for call_id in readers:
-        turns.reads.start(call_id, turns.steps(call_id, 3))
+        turns.start(call_id, 3)
 
     assert turns.reads.take_all() == readers
 
 
-def test_who_has_too_much_unread_when_his_turn_comes_is_put_off_and_forgotten() -> None:
+def test_reads_without_room_leave_their_places_to_others() -> None:
     turns = Turns()
-    last = READS_AT_ONCE_MAX + 3
-    turns.defer = {READS_AT_ONCE_MAX + 1, READS_AT_ONCE_MAX + 2}
-    for call_id in range(1, last + 1):
-        turns.reads.start(call_id, turns.steps(call_id, 2))
+    release = fill(turns.budget, "lists")
+    for call_id in range(1, 11):
+        turns.start(call_id, 2, size=20 * MIB)
+    turns.start(11, 2, size=MIB)
+    turns.turn_until_quiet()
+    turns.gone = {10}
+    turns.reads.drop_cancelled()
+    assert (turns.slices, turns.call_ids()) == ([11, 11], [11, 10])
+
+    release()
     turns.turn_until_quiet()
 
-    assert turns.call_ids() == [*range(1, READS_AT_ONCE_MAX + 1), last]
-    assert not turns.defer & set(turns.slices)
-    assert turns.reads.take_all() == []
+    assert turns.call_ids()[2:] == list(range(1, 10)) and not in_use(turns.budget)
+
+
+def test_reads_that_are_far_larger_than_expected_end_one_after_the_other() -> None:
+    turns = Turns()
+    for call_id in range(1, 7):
+        turns.start(call_id, 200, slice_bytes=MIB)
+    peak = 0
+    while turns.waiting:
+        turns.turn()
+        peak = max(peak, turns.budget.lists.used_bytes)
+
+    assert 200 * MIB <= peak <= 200 * MIB + turns.budget.lists.limit_bytes
+    assert sorted(turns.call_ids()) == list(range(1, 7)) and len(turns.slices) < 1.5 * 6 * 200
+    assert not in_use(turns.budget)

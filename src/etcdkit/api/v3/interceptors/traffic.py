@@ -32,6 +32,7 @@ from etcdkit.pb.rpc_table import BIDI_STREAM, READ, RPC_BY_PATH, UNARY
 from etcdkit.state.auth import AuthStore
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.state.watch.response import Item
+from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 Handler = Callable[[Call], Any]
@@ -210,7 +211,7 @@ class ObservedCall(Visit):
         assert limits is not None
         self.note_end(error.code, error.text)
         code = error.code if self.api == "grpc" else RESOURCE_EXHAUSTED  # which is 429 in HTTP
-        limits.hold(len(self.message), call.deadline, partial(call.fail, code, error.text))
+        limits.hold(call.deadline, partial(call.fail, code, error.text))
 
     def note_end(self, code: int, text: str) -> None:
         """Write the audit line, once. Call it before the answer is sent."""
@@ -288,8 +289,8 @@ class ObservedCall(Visit):
         return self._call.connection
 
     @property
-    def is_crowded(self) -> bool:
-        return self._call.is_crowded
+    def accounts(self) -> Accounts | None:
+        return self._call.accounts
 
     @property
     def deadline(self) -> float | None:
@@ -299,20 +300,11 @@ class ObservedCall(Visit):
     def closed(self) -> bool:
         return self._call.closed
 
-    def has_room(self, size: int) -> bool:
-        return self._call.has_room(size)
-
     def metadata(self, name: bytes) -> bytes | None:
         return self._call.metadata(name)
 
     def peer_common_name(self) -> bytes | None:
         return self._call.peer_common_name()
-
-    def defer(self) -> bool:
-        is_deferred = self._call.defer()
-        if is_deferred:  # it will arrive again, as a new request
-            self._traffic.take_back(self, len(self.message))
-        return is_deferred
 
     def start(self) -> None:
         self._call.start()

@@ -1,0 +1,33 @@
+"""Estimates the work and the response of a range without reading it. The result may be far off in both directions."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdkit.pb.rpc_pb2 import RangeRequest
+from etcdkit.state.mvcc.range_chunks import KEY_FIELDS_BYTES_MAX
+from etcdkit.state.mvcc.range_query import RangeQuery
+from etcdkit.state.mvcc.read_view import ReadView, end_of
+
+# The first key that exists among so many stands for all.
+SAMPLED_KEYS: Final = 16
+
+
+def estimate_walked_keys(view: ReadView, request: RangeRequest) -> int:
+    if not request.range_end or request.count_only:
+        return 1
+    count = view.keyspace.index.count_all(request.key, end_of(request.range_end))
+    return max(min(count, RangeQuery(request).fetch_limit or count), 1)
+
+
+def estimate_response_bytes(view: ReadView, request: RangeRequest) -> int:
+    if request.count_only:
+        return 0
+    count = estimate_walked_keys(view, request)
+    if request.limit > 0:
+        count = min(count, request.limit)
+    for key in next(view.walk_keys(request.key, request.range_end, view.revision, SAMPLED_KEYS), []):
+        record = view.find(key)
+        if record is not None:
+            return count * (KEY_FIELDS_BYTES_MAX + len(key if request.keys_only else view.read(record)))
+    return 0

@@ -1,0 +1,137 @@
+"""Charges HTTP requests to the budget: those of an HTTP/1.1 connection, or one request over HTTP/2.
+
+A large body is read only after a grant, which is held until the response begins. The application finds the `HttpFlow`
+in the state of its scope, and charges its responses to the `accounts`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.pool import Claim, Pool
+from etcdkit.transport.flow.sizes import REQUEST_COPIES
+from etcdkit.transport.flow.stalls import Holder
+from etcdkit.transport.flow.waiting import wait_granted
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+STATE_KEY: Final = "flow"
+# A smaller body needs no grant: it has arrived with its head.
+SMALL_BODY_BYTES: Final = 16 * 1024
+
+
+class HttpFlow:
+    """One request at a time. Implements `Connection` and `Holder` of `stalls`."""
+
+    def __init__(
+        self,
+        budget: Budget,
+        peer: str,
+        *,
+        body_bytes_max: int,
+        find_send_position: Callable[[], int | None],
+        abort: Callable[[], None],
+    ) -> None:
+        """`find_send_position` returns a number that changes while the client reads, or None if nothing is unsent."""
+        self.peer = peer
+        self.accounts = budget.open_accounts(peer)
+        self._connections = budget.stalls.connections
+        self._body_bytes_max = body_bytes_max
+        self._find_send_position = find_send_position
+        self._abort = abort
+        self._events = 0  # pieces received and sent
+        self._is_receiving = False
+        self._running = 0
+        self._buffered: Claim | None = None
+
+    async def run(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
+        """Let `app` answer a request."""
+        announced_bytes = _find_length(scope)
+        received_bytes = 0
+        is_uploading = scope["type"] == "http"
+        upload: Claim | None = None
+
+        async def receive_granted() -> Message:
+            nonlocal received_bytes, is_uploading, upload
+            if is_uploading and upload is None and max(announced_bytes, received_bytes) > SMALL_BODY_BYTES:
+                size = min(announced_bytes or self._body_bytes_max, self._body_bytes_max)
+                upload = await wait_granted(self.accounts.uploads, REQUEST_COPIES * size)
+            self._is_receiving = is_uploading
+            message = await receive()
+            self._is_receiving = False
+            self._events += 1
+            received_bytes += len(message.get("body", b""))
+            is_uploading = is_uploading and message.get("more_body", False)
+            return message
+
+        async def send_counted(message: Message) -> None:
+            nonlocal is_uploading
+            is_uploading = False
+            if upload is not None:
+                upload.release()
+            self._events += 1
+            await send(message)
+
+        self._running += 1
+        self._update_registration()
+        try:
+            await app(scope, receive_granted, send_counted)
+        finally:
+            if upload is not None:
+                upload.release()
+            self._running -= 1
+            self._update_registration()
+
+    def set_buffered(self, size: int) -> None:
+        """Count the bytes in the transport's buffer. A response that is written at once stays there."""
+        if self._buffered is not None:
+            self._buffered.release()
+            self._buffered = None
+        account = self.accounts.for_response(size)
+        if size and account.pool.maybe_shed(account, size):
+            self.shed()
+        elif size:
+            self._buffered = account.take(size)
+        self._update_registration()
+
+    def _update_registration(self) -> None:
+        if self._running or self._buffered is not None:
+            self._connections[self] = None
+        else:
+            self._connections.pop(self, None)
+
+    def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
+        accounts = self.accounts
+        waiting = [accounts.uploads] if self._is_receiving else []
+        if self._find_send_position() is not None:
+            waiting += [accounts.responses, accounts.lists, accounts.streams]
+        return [(self, account.used_bytes) for account in waiting if account.pool is pool and account.used_bytes]
+
+    @property
+    def progress(self) -> int:
+        return hash((self._events, self._find_send_position()))
+
+    def shed(self) -> None:
+        """End the response so that the client sees that it is incomplete."""
+        self._abort()
+
+
+async def run_charged(app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
+    """Run `app`, with the scope's `HttpFlow` if it has one."""
+    flow = find_flow(scope)
+    await (app(scope, receive, send) if flow is None else flow.run(app, scope, receive, send))
+
+
+def find_flow(scope: Scope) -> HttpFlow | None:
+    flow: HttpFlow | None = scope.get("state", {}).get(STATE_KEY)
+    return flow
+
+
+def _find_length(scope: Scope) -> int:
+    for name, value in scope["headers"]:
+        if name == b"content-length" and value.isdigit() and len(value) < 20:
+            return int(value)
+    return 0

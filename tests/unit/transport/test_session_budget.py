@@ -1,0 +1,177 @@
+"""HTTP/2 sessions and the memory budget: what is counted, what waits, and which streams are ended."""
+
+import random
+
+import pytest
+
+from etcdkit.transport.flow.stalls import IDLE_CHECKS_MAX
+from tests.unit.transport import wire
+from tests.unit.transport.flow.by_hand import MIB, fill, in_use
+from tests.unit.transport.pair import Pair, Recorder
+
+INTERNAL_ERROR, REFUSED_STREAM = 2, 7
+
+
+def check_stalls(pair, count=IDLE_CHECKS_MAX + 1):
+    return sum(len(pair.budget.stalls.check()) for _ in range(count))
+
+
+def test_uploads_of_all_connections_wait_until_earlier_ones_are_answered():
+    handled = []
+    first = Pair(unary=handled.append, budget_bytes=16 * MIB)
+    pairs = [first, *(Pair(beside=first) for _ in range(4))]
+    calls = [pair.start(bytes(200_000)) for pair in pairs for _ in range(10)]
+
+    for _ in calls:
+        for pair in pairs:
+            pair.exchange()
+        assert 1 <= len(handled) <= 5
+        handled.pop(0).respond(b"done")
+    for pair in pairs:
+        pair.exchange()
+
+    assert [call.message for call in calls] == [b"done"] * 50
+    assert not in_use(first.budget)
+
+
+def test_a_small_call_passes_when_all_pools_are_full():
+    pair = Pair(unary=lambda call: call.respond(call.message))
+    for pool in pair.budget.pools:
+        fill(pair.budget, pool.kind)
+
+    assert pair.unary(bytes(5000)).message == bytes(5000)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_accounts_return_to_zero_however_calls_end(seed):
+    rng, handled, calls = random.Random(seed), [], []
+    shared = bytes(50_000)
+
+    def open_stream(call):
+        for _ in range(3):
+            call.write([b"", shared, bytes(rng.choice([0, 20_000]))])
+        return Recorder()
+
+    pair = Pair(unary=handled.append, stream=open_stream, budget_bytes=4 * MIB)
+    for _ in range(100):
+        body = bytes(rng.choice([0, 100, 20_000, 300_000]))
+        if rng.random() < 0.7:
+            calls.append(pair.start(body))
+        else:
+            calls.append(pair.start(None, b"/s/Stream"))
+            calls[-1].write(body)
+        if handled and rng.random() < 0.5:
+            handled.pop().respond([shared] * rng.choice([1, 50]))
+        if rng.random() < 0.2:
+            rng.choice(calls).reset()
+        rng.choice([pair.server.pause_writing, pair.server.resume_writing, pair.exchange])()
+        check_stalls(pair, 2)
+        pair.server.check_invariants()
+    assert in_use(pair.budget)
+
+    pair.server.connection_lost(None)
+    for call in handled:
+        call.fail(1, "")
+
+    assert not in_use(pair.budget) and not pair.budget.stalls.connections
+
+
+def open_unread_streams(sizes_mib):
+    """The pool of streams has 16 MiB."""
+    sizes = iter(sizes_mib)
+
+    def write(call):
+        for _ in range(100 * next(sizes)):
+            call.write(bytes(MIB // 100))
+        return Recorder()
+
+    pair = Pair(unary=lambda call: call.respond(b"ok"), stream=write, budget_bytes=128 * MIB)
+    streams = [pair.start(None, b"/s/Stream") for _ in sizes_mib]
+    for stream in streams:
+        stream.pause_reading()
+    pair.exchange()
+    return pair, streams
+
+
+def test_the_largest_stalled_stream_is_ended_once_another_call_needs_its_memory():
+    pair, streams = open_unread_streams([1, 15, 1])
+    assert check_stalls(pair, 100) == 0
+
+    claim = pair.budget.common.streams.claim(5 * MIB, list)
+    assert check_stalls(pair, 100) == 1
+    pair.exchange()
+
+    assert claim.is_granted
+    assert [stream.error for stream in streams] == [0, INTERNAL_ERROR, 0]
+    assert pair.unary(b"").message == b"ok" and pair.server_endpoint.glitches == 1  # the client's SETTINGS
+
+
+@pytest.mark.parametrize("pause", range(1, IDLE_CHECKS_MAX + 2))
+def test_a_slow_reader_is_not_stalled(pause):
+    pair, [stream] = open_unread_streams([15])
+    assert pair.budget.common.streams.claim(5 * MIB, list).is_waiting
+
+    ended = 0
+    for _ in range(5):
+        ended += check_stalls(pair, pause)
+        pair.server.data_received(wire.frame(wire.WINDOW_UPDATE, 0, stream.id, (1000).to_bytes(4)))
+
+    assert ended == (pause > IDLE_CHECKS_MAX)
+
+
+def test_an_idle_upload_loses_its_grant_to_a_waiting_one():
+    idle = Pair(unary=lambda call: call.respond(b"ok"), budget_bytes=16 * MIB)
+    begun = wire.headers(1, wire.request_fields(b"/s/Unary")) + wire.data(1, b"\0\0\x20\0\0", end=False)
+    idle.server.data_received(begun)
+    other = Pair(beside=idle)
+    call = other.unary(bytes(MIB))
+    assert call.message is None
+
+    assert check_stalls(idle) == 1
+    other.exchange()
+
+    assert call.message == b"ok" and idle.server.alive
+
+
+def test_responses_that_cannot_wait_are_bounded_over_all_connections():
+    handled = []
+    first = Pair(unary=handled.append, budget_bytes=16 * MIB)
+    pairs, calls = [first, *(Pair(beside=first) for _ in range(9))], []
+    for pair in pairs:
+        calls += [pair.unary(b"") for _ in range(10)]
+        pair.server.pause_writing()
+
+    for call in handled:
+        call.respond(bytes(MIB))
+    assert first.budget.responses.used_bytes == 21 * MIB  # with the third connection's fair share
+
+    for pair in pairs:
+        pair.server.resume_writing()
+        pair.exchange()
+    assert [call.error for call in calls] == [0] * 21 + [INTERNAL_ERROR] * 79
+    assert all(pair.server.alive for pair in pairs) and not in_use(first.budget)
+
+
+def test_one_huge_response_ends_no_other():
+    sizes = iter([100 * MIB, 3 * MIB, 3 * MIB])
+    pair = Pair(unary=lambda call: call.respond(bytes(next(sizes))), budget_bytes=16 * MIB)
+    pair.server.pause_writing()
+    for _ in range(3):
+        pair.unary(b"")
+
+    assert pair.budget.lists.used_bytes == 106 * MIB and pair.to_client.reading
+
+
+def test_calls_are_refused_only_beyond_the_overdraft_and_only_for_their_connection():
+    handled = []
+    flood = Pair(unary=handled.append, budget_bytes=MIB)
+    calls = [flood.unary(b"") for _ in range(700)]
+    accepted = len(handled)
+    assert 450 < accepted < 600 and {call.error for call in calls[accepted:]} == {REFUSED_STREAM}
+    assert not Pair(beside=flood).unary(b"").closed
+
+    for call in handled:
+        call.respond(b"")
+    flood.exchange()
+
+    assert not flood.unary(b"").closed
