@@ -65,7 +65,7 @@ def compaction_leaves_max(folder: Path, *, page_bytes: int, file_pages: int, fre
     faster than they are. It takes at most half of what the file and the disk have free.
     """
     check_room(folder, (_SPARE_PAGES_MIN - free_pages) * page_bytes, reserve_bytes=0)
-    wanted = max(_COMMIT_PAGES_MIN, max(file_pages // 50, free_pages // 2) // _PAGES_PER_LEAF, 2 * new_pages)
+    wanted = max(_COMMIT_PAGES_MIN, max(file_pages // 50, free_pages) // _PAGES_PER_LEAF, 2 * new_pages)
     spare_pages = free_pages + free_bytes(folder) // page_bytes
     return min(wanted, spare_pages // 2 // _PAGES_PER_LEAF, _COMMIT_PAGES_MAX)
 

@@ -11,7 +11,6 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
-from contextlib import closing
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
@@ -170,8 +169,7 @@ class CompactionRunner:
         if not self._backend.are_deletions_committed():
             self._backend.commit_soon()
             await self._wait_committed()
-        with closing(self._backend.end_deletions()) as steps:
-            await run_in_turns(steps)
+        await run_in_turns(self._backend.end_deletions())
 
     def _finish(self, revision: int, took: float) -> None:
         self._metrics.db_compaction_last = self._wall_ns() // 10**9

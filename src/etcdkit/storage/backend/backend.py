@@ -233,8 +233,8 @@ class Backend(Layers):
         return self._deletions.is_committed(self._reader)
 
     def end_deletions(self) -> Generator[None, None, None]:
-        """Return the steps that bring `size_in_use_bytes` up to date after a compaction."""
-        return self._deletions.end_steps()
+        """Return the steps that bring `size_in_use_bytes` up to date after a compaction. Begin them at once."""
+        return self._deletions.end_steps(self._reader)
 
     # -- background jobs
 

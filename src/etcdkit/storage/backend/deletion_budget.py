@@ -8,11 +8,9 @@ last one. The budget counts leaves, not records: a hundred deletions may change 
 from __future__ import annotations
 
 from collections.abc import Generator
-from contextlib import closing, suppress
 from itertools import islice
 
 from etcdkit.storage.backend.committer import Committer
-from etcdkit.storage.backend.jobs.runner import JobError
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.pages.tree import Tree
 from etcdkit.storage.backend.reader import BackendReader
@@ -49,12 +47,10 @@ class DeletionBudget:
         self._transaction = min(self._transaction, current + self._committer.is_committing() + self._layers.is_dirty)
         return current >= self._transaction
 
-    def end_steps(self) -> Generator[None, None, None]:
+    def end_steps(self, reader: BackendReader) -> Generator[None, None, None]:
         """Estimate the slack that the deletions have left. The next compaction begins with a new budget."""
         self._leaves_left = self._transaction = 0
-        # If no read transaction is free, the old estimate stays.
-        with suppress(JobError), closing(self._layers.open_view()) as view:
-            yield from view.measure_slack()
+        yield from reader.version.slack.measure_steps(reader.txn)
         self._layers.renew_size_in_use()
 
     def _may_renew(self, reader: BackendReader, quota_bytes: int) -> bool:

@@ -6,7 +6,7 @@ until the view is closed.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Iterator
 
 from etcdkit.storage.backend.buffer import Table, items_between
 from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, iterate_merged
@@ -29,10 +29,6 @@ class BackendView:
         """Yield the items with start <= key < end (None: to the last) in order, in lists of about `size`."""
         overlay = items_between(self._overlays[bucket], start, end)
         return iterate_merged(self._reader, overlay, self._appended, bucket, start, end, size)
-
-    def measure_slack(self) -> Generator[None, None, None]:
-        """Renew the store version's estimate from what is committed, in steps."""
-        return self._reader.version.slack.measure_steps(self._reader.txn)
 
     def close(self) -> None:
         self._reader.close()

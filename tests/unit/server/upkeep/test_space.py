@@ -64,6 +64,23 @@ def test_an_aged_store_shrinks_as_estimated_and_never_grows(tmp_path, sizes, old
     run(scenario())
 
 
+def test_the_estimate_pins_no_pages_and_holds_under_writes(tmp_path):
+    async def scenario():
+        async with aged_member(tmp_path) as member:
+            await compact(member)
+            backend, version = member.backend, member.backend.version
+            size, slack = backend.size_bytes(), version.slack.size_bytes(backend._reader.txn)
+            for step, _ in enumerate(backend.end_deletions()):
+                if step < 50:
+                    member.store.put(b"new", bytes(500))
+                    backend.end_batch()
+                    backend.flush()
+            assert version.slack.size_bytes(backend._reader.txn) == slack > MIB
+            assert backend.size_bytes() == size
+
+    run(scenario())
+
+
 async def open_hash(member):
     return member.backend.start_hash()
 

@@ -24,9 +24,11 @@ class Slack:
         self._found: dict[bytes, tuple[int, float]] = {}  # for each database: its leaves, and the share to be saved
 
     def measure_steps(self, txn: Any) -> Generator[None, None, None]:
-        """Renew the estimate. `txn` must stay open until the last step."""
-        for name in (buckets.NAMES[buckets.KEY], DATABASE):
-            tree = Tree(self._file, txn.get(name, b""))
+        """Renew the estimate. Only the first step needs `txn`: under writes, an open one would grow the file."""
+        trees = {name: Tree(self._file, txn.get(name, b"")) for name in (buckets.NAMES[buckets.KEY], DATABASE)}
+        for tree in trees.values():
+            tree.keep_edges()
+        for name, tree in trees.items():
             share = yield from tree.estimate_slack()
             self._found[name] = (tree.leaves, share)
 

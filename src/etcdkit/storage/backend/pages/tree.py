@@ -15,6 +15,7 @@ from typing import Final
 from etcdkit.storage.backend.pages.page_file import (
     BRANCH,
     HEADER_BYTES,
+    LEAF,
     NODE_BYTES,
     PageFile,
     kind_of,
@@ -29,7 +30,7 @@ _OFFSET_BYTES: Final = 2  # of each node, in the head of its page
 
 
 class Tree:
-    """`record` is the database's entry in the main database (MDB_db). Its transaction must stay open."""
+    """`record` is the database's entry in the main database (MDB_db)."""
 
     def __init__(self, file: PageFile, record: bytes) -> None:
         self._file = file
@@ -37,6 +38,7 @@ class Tree:
         self.leaves = _number(record[16:24])
         self._records = _number(record[32:40])
         self._root = _number(record[40:48])
+        self._kept: dict[int, bytes] = {}
 
     def split_by_leaf(self, keys: list[bytes]) -> Iterator[int]:
         """Yield for each leaf in turn how many of the sorted `keys` belong to it, if any do."""
@@ -54,12 +56,27 @@ class Tree:
             yield from self._split(_child_at(page, offsets[following - 1]), depth - 1, keys[start:end])
             start = end
 
+    def keep_edges(self) -> None:
+        """Copy the pages that lead to the first and the last key: only they change between compactions.
+
+        The tree can then be read after its transaction has ended.
+        """
+        for edge in (0, -1):
+            number = self._root
+            for _ in range(self._depth):
+                self._kept[number], offsets = self._read_branch(number)
+                if not offsets:
+                    break
+                number = _child_at(self._kept[number], offsets[edge])
+
     def estimate_slack(self) -> Generator[None, None, float]:
         """Return the share of the leaves that repacking would save. Yield after each leaf that is read."""
         sampled = packed = room = 0
         for number in self._sample_leaves():
-            page = self._file.read_page(number)
-            offsets = sorted(node_offsets(page)) if page else []
+            page = self._read(number)
+            if kind_of(page) != LEAF:
+                continue
+            offsets = sorted(node_offsets(page))
             # Nodes are added from the end of a page, and have no gaps between them.
             for end, start in pairwise([len(page), *reversed(offsets)]):
                 size = end - start + _OFFSET_BYTES
@@ -90,8 +107,11 @@ class Tree:
         for offset in offsets:
             yield from self._lowest_branches(_child_at(page, offset), depth - 1)
 
+    def _read(self, number: int) -> bytes:
+        return self._kept.get(number) or self._file.read_page(number)
+
     def _read_branch(self, number: int) -> tuple[bytes, tuple[int, ...]]:
-        page = self._file.read_page(number)
+        page = self._read(number)
         return page, node_offsets(page) if kind_of(page) == BRANCH else ()
 
 
