@@ -87,6 +87,16 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Most of the store of {{ $labels.instance }} is unused: defragment it."}
+      - alert: EtcdkitMemoryBudgetShort
+        expr: "sum by (job, instance) (etcdkit_memory_budget_waiting_calls) > 0"
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Calls wait for the memory budget of {{ $labels.instance }}: etcdctl doctor names the largest client."}
+      - alert: EtcdkitStreamsEnded
+        expr: "sum by (job, instance) (increase(etcdkit_memory_budget_ended_streams_total[10m])) > 0"
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has ended streams to free memory for other calls."}
       - alert: EtcdkitDescriptorsEnd
         expr: "process_open_fds{job=~\".*etcd.*\"} / process_max_fds > 0.8"
         for: 10m
