@@ -25,7 +25,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak compare campaign client-campaign backup-model damage damage-cluster rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help run build unit test check dev format coverage test-rest test-lowest test-newest test-windows test-all browser scenarios sim crash soak compare campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench v2-compare proxy-compare newer round-trip robustness kubernetes docs screenshots wheels wheel-test deploy-test setup
 
 help:
 	@awk -F ' *## ' '/^### / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* ## / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }' Makefile
@@ -133,6 +133,9 @@ damage: dev           ## random corruption in the stores of stopped and running 
 
 damage-cluster: dev   ## the same in a cluster under load, whose members must repair themselves, TRIALS times (default 200)
 	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-200} .venv/bin/python -m pytest -s tests/e2e/recovery/test_cluster_damage.py
+
+repair-model: dev     ## all states of self-repair with FAULTS among five members (default 3), and PATHS on real ones (default 20)
+	ETCDKIT_MODEL_FAULTS=$${FAULTS:-3} ETCDKIT_MODEL_PATHS=$${PATHS:-20} .venv/bin/python -m pytest -s tests/unit/server/datadir/test_repair_model.py tests/e2e/recovery/test_repair_paths.py
 
 rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 2 minutes)
 	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py

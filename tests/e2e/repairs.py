@@ -115,5 +115,9 @@ def run_to_exit(member):
 
 
 def count_repairs(member):
+    return read_metric(member, "etcdkit_self_repairs_total")
+
+
+def read_metric(member, name):
     page = read_page(f"{member.client_url}/metrics", timeout=PATIENCE_SECONDS)[1]
-    return int(re.search(rb"^etcdkit_self_repairs_total (\d+)", page, re.MULTILINE)[1])
+    return int(re.search(rf"^{name} (\d+)", page.decode(), re.MULTILINE)[1])

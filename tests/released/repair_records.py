@@ -21,7 +21,7 @@ CALLS = {
     "lost": "update(lost_id={id})",
     "replaced": "count_repair(1, lost_id={id}, is_replaced=True)",
 }
-IMPORTS = "import pathlib, sys; from etcdkit.embed.self_repair.record import RecordFile"
+IMPORTS = "import pathlib, sys; from etcdkit.server.datadir.record import RecordFile"
 
 
 def write_data(programs, logs, out):

@@ -168,9 +168,9 @@ class Etcd:
         if not server.recovered.is_new:
             warn_of_other_members(config, server.membership.get_members(), log)
         warn_of_open_v2(server, config)
+        await self._self_repair.before_serving(server)
         await self._listeners.listen_to_clients()
         server.tasks.start(watch_installation(server.metrics, log))
-        self._self_repair.on_serving(server)
         if config.auto_join:
             from etcdkit.embed.auto_join.start import become_voter, warn_of_unlisted
 

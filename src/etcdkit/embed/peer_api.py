@@ -50,6 +50,8 @@ def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | No
         except EtcdError as error:
             return Response(error.text, 503, media_type="text/plain")
 
+    # Also with the feature gate off: a member without a status counts as a witness.
+    reports_status = server.settings.self_repair or server.metrics.is_unconfirmed_copy
     handlers = PeerHandlers(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
@@ -66,7 +68,7 @@ def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | No
             *lease_routes(server.leases.primary),
             *member_routes(handlers, server.log),
             survey_route(founders, token),
-            *(Donor(server).routes if server.settings.self_repair else ()),
+            *(Donor(server).routes if reports_status else ()),
             Route(RANK_PATH, tell_rank),
             Route(V2_INDEX_PATH, report_v2_index),
         ],

@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.embed.self_repair.record import RecordFile
+from etcdkit.server.datadir.record import RecordFile
 from tests.e2e.recovery.test_store_damage import FIRST, damage_file, flip_bit, overwrite_sector, shorten, swap_pages
 from tests.e2e.repairs import (
     INSTALLED,

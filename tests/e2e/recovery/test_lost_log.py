@@ -98,6 +98,22 @@ def test_members_whose_data_returns_do_not_wait(tmp_path):
         assert [len(read_keys(cluster, member)) for member in moved] == [3, 3]
 
 
+def test_a_late_mount_ends_the_wait(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        member, _, gone = cluster.members
+        put_keys(cluster, member, "key", 3)
+        gone.kill()
+        member.kill()
+        disk = member.data_dir.rename(tmp_path / "disk")
+        member.flags = [EXISTING]
+        start_until(member, "may have the only copy of a write")
+
+        shutil.rmtree(member.data_dir)
+        disk.rename(member.data_dir)
+
+        assert len(read_keys(cluster, member)) == 3 and not member.count(GOES_ON)
+
+
 def test_a_refusal_is_remembered_and_its_advice_works(tmp_path):
     with start_cluster(tmp_path) as cluster:
         emptied, *others = cluster.members

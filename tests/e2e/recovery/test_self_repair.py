@@ -1,6 +1,7 @@
 """A member with a corrupt store repairs itself at its next start, or changes nothing."""
 
 import http.client
+import json
 import os
 import shutil
 import signal
@@ -13,8 +14,8 @@ import pytest
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.rpc import method
-from etcdkit.embed.self_repair.record import RecordFile
 from etcdkit.pb import rpc_pb2
+from etcdkit.server.datadir.record import RecordFile
 from etcdkit.storage.schema.revisions import encode_revision
 from tests.clients.machine import go_etcd
 from tests.e2e.repairs import (
@@ -36,6 +37,7 @@ from tests.e2e.repairs import (
     put_keys,
     read_files,
     read_keys,
+    read_metric,
     run_to_exit,
     start_cluster,
     start_until,
@@ -43,7 +45,7 @@ from tests.e2e.repairs import (
     truncate_store,
 )
 from tests.patience import PATIENCE_SECONDS, wait_until
-from tests.reference import reference_binary
+from tests.reference import read_page, reference_binary
 from tests.small_disk import MIB
 from tests.unit.storage.stored import change_in_place
 
@@ -135,7 +137,7 @@ def test_a_store_behind_a_link_stays_on_its_volume(tmp_path):
             check_same_keys(cluster, 25)
             assert store_of(member).samefile(volume / "db")
             assert sorted(path.name for path in volume.iterdir()) == ["db", "db-lock"]
-        assert member.count(REBUILT) == member.count(INSTALLED) == 1
+        assert member.count(INSTALLED) == 2  # a donor with a witness comes before a rebuild
         assert not member.count("replace this member")
 
 
@@ -202,6 +204,48 @@ def test_a_diverged_peer_does_not_confirm_its_own_copy(tmp_path):
         assert old_store_of(member).stat().st_size == 10_000
 
 
+def test_a_rebuild_comes_before_an_unconfirmed_donor(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        member, diverged, right = cluster.members
+        put_keys(cluster, diverged, "key")
+        check_same_keys(cluster, 25)
+        diverge(diverged)
+        diverged.start()
+        right.stop()
+        truncate_store(member)
+
+        start_until(member, UNCONFIRMED)
+        assert read_keys(cluster, member)[b"key/0"][0] == b"value of key/0"
+        assert member.count(REBUILT) == read_metric(member, "etcdkit_self_repair_unconfirmed") == 1
+
+        right.start()
+        wait_until(lambda: member.count(CONFIRMED))
+        assert read_metric(member, "etcdkit_self_repair_unconfirmed") == 0
+
+
+def test_a_leader_does_not_confirm_its_own_snapshot(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        member, leader, other = cluster.members
+        put_keys(cluster, member, "key")
+        truncate_store(member)
+        put_keys(cluster, leader, "later")
+        other.stop()
+        leader.restart(wait=False)  # its log in memory then begins at its snapshot
+
+        start_until(member, UNCONFIRMED)
+        assert member.count(REBUILT) and member.count("received and saved")
+
+        member.stop()
+        member.flags = [GATE_OFF]
+        member.start()
+        assert json.loads(read_page(f"{member.peer_url}/self-repair", timeout=PATIENCE_SECONDS)[1])[
+            "is_unconfirmed_copy"
+        ]
+        other.start()
+        member.restart(flags=FLAGS)
+        wait_until(lambda: member.count(CONFIRMED))
+
+
 def test_a_learner_a_stranger_and_a_removed_member(tmp_path):
     with start_cluster(tmp_path, 1) as cluster:
         [donor] = cluster.members
@@ -249,7 +293,7 @@ def test_beside_an_upstream_leader(tmp_path, version):
         put_keys(cluster, leader, "later", 5)
 
         member.start()
-        assert member.count(INSTALLED) == 1 and not member.count("no other member can confirm")
+        assert member.count(INSTALLED) == 1 and not member.count("too few members confirm")
         check_same_keys(cluster, 30)
 
         donor.restart(flags=[*donor.flags, GATE_OFF])

@@ -59,6 +59,8 @@ def syncs(fast, slow):
         ("disk", {"etcdkit_disk_free_bytes": 9, "etcdkit_defrag_needed_bytes": 10}, {}, True),
         ("disk", {"etcdkit_disk_free_bytes": 10, "etcdkit_defrag_needed_bytes": 10}, {}, False),
         ("disk", {}, {}, False),
+        ("disk", {"etcdkit_self_repair_unconfirmed": 1}, {}, True),
+        ("disk", {"etcdkit_self_repair_unconfirmed": 0}, {}, False),
         ("disk", {"etcdkit_self_repair_last_timestamp_seconds": NOW - 10**5}, {}, True),
         ("disk", {"etcdkit_self_repair_last_timestamp_seconds": NOW - 10**6}, {}, False),
     ],

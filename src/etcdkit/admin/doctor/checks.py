@@ -249,6 +249,9 @@ def check_disk(facts: ClusterFacts) -> Iterator[Finding]:
         if facts.now - (each.metric("etcdkit_self_repair_last_timestamp_seconds") or 0) < REPAIR_NOTICE_SECONDS:
             text = f"Member {each.name} has repaired corrupt or lost files in the last week; its disk may be failing."
             yield Finding(text, f"dmesg --level=err,warn  # on {each.name}: check the disk, also with smartctl -a")
+        if each.metric("etcdkit_self_repair_unconfirmed"):
+            text = f"No witness has confirmed the repaired store of {each.name}. Start all members, or check its data."
+            yield Finding(text, f"touch DATA_DIR/member/accept-store  # on {each.name}, if its data is right")
 
 
 def _quota(each: MemberFacts) -> int:

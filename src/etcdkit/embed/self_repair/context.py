@@ -4,47 +4,49 @@ from __future__ import annotations
 
 import logging
 import shlex
-import time
 
 from etcdkit.base.ids import format_id
-from etcdkit.base.log import log_warn
+from etcdkit.embed.auto_join.tickets import TicketFile
 from etcdkit.embed.listeners import Listeners
-from etcdkit.embed.self_repair.record import DAILY_REPAIRS_MAX, RecordFile
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
 from etcdkit.embed.settings.initial_cluster import parse_initial_cluster
 from etcdkit.embed.tls import MemberTls
+from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, Facts, State
+from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.server.datadir.repairs import Repair
 
 
 class RepairContext:
     def __init__(self, config: Config, log: logging.Logger, tls: MemberTls, listeners: Listeners) -> None:
         self.config, self.log, self.tls, self.listeners = config, log, tls, listeners
         self.data_dir = DataDir(config.data_path, config.wal_path)
-        self.record = RecordFile(self.data_dir.member)
+        self.record = self.data_dir.record
+        self.is_on = config.self_repair and not config.force_new_cluster
+        self.origin_id = 0  # of the running store, while it is unconfirmed
+        self.store_repair: Repair | None = None  # that this start has carried out
         try:
             self.listed = parse_initial_cluster(config.initial_cluster)
         except StartError:  # a restart does not need the flag
             self.listed = {}
         self.listed_urls = [url for name, urls in self.listed.items() if name != config.name for url in urls]
 
-    def may_repair(self, obstacle: str = "") -> bool:
-        """Return whether files may be changed; log why not. `obstacle` is a reason that the caller has found."""
-        if self.config.unsafe_no_fsync:
-            obstacle = "with --unsafe-no-fsync, the log may have lost entries"
-        elif not self.record.load().may_repair(time.time()) and not self.record.allow_mark.exists():
-            obstacle = (
-                f"this member was repaired {DAILY_REPAIRS_MAX} times in the last 24 hours. Check its disk; "
-                f"to allow more repairs, run `touch {shlex.quote(str(self.record.allow_mark))}`"
-            )
-        if obstacle:
-            log_warn(self.log, "self-repair: not attempted", reason=obstacle)
-        return not obstacle
-
-    def is_store_suspect(self) -> bool:
-        """Return whether the store is still the file that the last run found corrupt."""
-        found, db = self.record.load().corrupt_mtime_ns, self.data_dir.db
-        return found != 0 and db.exists() and db.stat().st_mtime_ns == found
+    def inspect(self, damage: str = "") -> Facts:
+        """Return the facts of the directory, with those of the flags and of this start."""
+        facts = inspect(self.data_dir, damage=damage)
+        repair, config = facts.repair, self.config
+        repair.is_on = self.is_on
+        repair.is_store_new = self.store_repair is not None
+        repair.may_replace = (
+            config.auto_join
+            and len(self.listed.keys() - {config.name}) >= REPLACING_PEERS_MIN
+            and facts.log.state in (State.INTACT, State.CORRUPT)
+            and not TicketFile(self.data_dir.member).load_intact().former_cluster
+        )
+        if config.unsafe_no_fsync:
+            repair.obstacle = "with --unsafe-no-fsync, the log may have lost entries"
+        return facts
 
     def advise_replacement(self, member_id: int) -> str:
         config = self.config

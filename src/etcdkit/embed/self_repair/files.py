@@ -14,56 +14,23 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.files import sync_directory, write_atomically
-from etcdkit.base.invariant import LogRefused
 from etcdkit.embed.self_repair.rules import record_snapshot
 from etcdkit.pb.raft_values import Snapshot
-from etcdkit.server.bootstrap.own_version import find_versions
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.act import check_unchanged
-from etcdkit.server.datadir.decide import Plan, decide
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
-from etcdkit.server.datadir.snap_files import find_snapshot
-from etcdkit.state.request.proposal import DOWNGRADE_INFO_SET
 from etcdkit.storage.snap.snapshotter import Snapshotter, parse_snap_name
-from etcdkit.storage.wal import Wal, WalSnapshot
+from etcdkit.storage.wal import Wal
 from etcdkit.storage.wal.files import make_directory
-from etcdkit.storage.wal.names import list_segments, select_segments
-from etcdkit.storage.wal.reader import read_contents
 
 CORRUPT_NAME: Final = "corrupt"
 # Ends the name of a file that was set aside on its own volume.
 _KEPT_SUFFIX: Final = ".old"
 
 
-def find_rebuild_index(facts: Facts) -> int | None:
-    """Return the snapshot after which the log can rebuild the store: 0 for none. None if it cannot."""
-    data_dir, log = facts.data_dir, facts.log
-    if not log.store_id:  # that file also says whether the store had data that is not in the log
-        return None
-    if facts.unrecorded:  # the log may be an old copy
-        return None
-    # Ask the table what a start would do if it saw no store.
-    view = DataDir(data_dir.path, data_dir.wal)
-    view.member = view.db = data_dir.member / "absent"
-    if isinstance(decide(inspect(view)), Plan):
-        return log.snapshot.index
-    # Then without the snapshots, too. Unless the store began empty, they may be the only sign of an import.
-    if not log.id_file.began_empty or data_dir.imported_db.exists():
-        return None
-    view.snap = view.member
-    plan = decide(inspect(view))
-    if not isinstance(plan, Plan):
-        return None
-    # After a downgrade, the member would stop at the entry with the higher version.
-    return None if any(kind == DOWNGRADE_INFO_SET for kind, _ in find_versions(plan.entries_after(0))) else 0
-
-
 def install_snapshot(facts: Facts, snapshot: Snapshot, donor_term: int) -> None:
     """Make a peer's snapshot, whose `.snap.db` is saved, the one that the log continues."""
     data_dir = facts.data_dir
-    check_unchanged(facts, with_log=True)
     wal, contents = Wal.open(str(data_dir.wal), facts.log.start)
     with closing(wal):
         Snapshotter(str(data_dir.snap)).save(snapshot)
@@ -90,18 +57,6 @@ def delete_old_store(aside: Path) -> None:
         for path in aside.iterdir():
             _delete_kept_file(path)
     shutil.rmtree(aside, ignore_errors=True)
-
-
-def find_unneeded_segments(facts: Facts) -> list[Path]:
-    """Return the segments before the newest snapshot, oldest first, if all later ones and the store are intact."""
-    data_dir, directory = facts.data_dir, str(facts.data_dir.wal)
-    snapshot, names = find_snapshot(data_dir, None), list_segments(directory)
-    with suppress(LogRefused):
-        entries = read_contents(directory, WalSnapshot(snapshot.index, snapshot.term)).entries
-        if facts.database.is_intact and snapshot.index <= facts.database.index <= snapshot.index + len(entries):
-            needed = select_segments(directory, names, snapshot.index)
-            return [data_dir.wal / name.file_name() for name in names if name not in needed]
-    return []
 
 
 def set_segments_aside(segments: list[Path]) -> None:

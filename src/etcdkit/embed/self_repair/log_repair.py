@@ -7,38 +7,32 @@ import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
-from typing import Final
 
 from etcdkit.base.log import log_warn
 from etcdkit.embed.auto_join.start import find_place
-from etcdkit.embed.auto_join.steps import repeat
+from etcdkit.embed.auto_join.steps import MustWait, repeat
 from etcdkit.embed.auto_join.tickets import TicketFile, Tickets
 from etcdkit.embed.sd_notify import extending_start
 from etcdkit.embed.self_repair import files
 from etcdkit.embed.self_repair.context import RepairContext
-from etcdkit.embed.self_repair.lost_log import build_waiting_app, check_others_are_current
-from etcdkit.embed.self_repair.place import Place
-from etcdkit.embed.self_repair.survey import Status, find_others
+from etcdkit.embed.self_repair.receiver import build_waiting_app
+from etcdkit.embed.self_repair.survey import RepairSurvey
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.act import check_unchanged
+from etcdkit.server.datadir.decide import decide
 from etcdkit.server.datadir.facts import Facts
+from etcdkit.server.datadir.peers import Status
+from etcdkit.server.datadir.repairs import Repair
 from etcdkit.transport.http1.server import HttpServer
 
-# With fewer, the others are no quorum that could remove the old ID.
-OTHERS_MIN: Final = 2
 
-
-def drop_unneeded_segments(context: RepairContext, facts: Facts, cause: str) -> bool:
-    """Return whether that has made the WAL intact."""
+def drop_segments(context: RepairContext, facts: Facts, repair: Repair) -> None:
     with facts.data_dir.lock():
-        segments = files.find_unneeded_segments(facts)
-        if not segments or not context.may_repair():
-            return False
+        check_unchanged(facts, with_log=True)
         context.record.count_repair(time.time())
-        files.set_segments_aside(segments)
-    names = [path.name for path in segments]
-    log_warn(context.log, "self-repair: set aside WAL segments that are not needed", segments=names, error=cause)
-    return True
+        files.set_segments_aside(facts.repair.unneeded_segments)
+    names = [path.name for path in facts.repair.unneeded_segments]
+    log_warn(context.log, "self-repair: set aside WAL segments that are not needed", segments=names, error=repair.cause)
 
 
 @dataclass
@@ -54,14 +48,10 @@ class _UnsavedTickets:
         self.tickets = tickets
 
 
-async def take_new_id(context: RepairContext, facts: Facts, cause: str) -> Identity | None:
-    """Replace the member as --auto-join replaces an empty one. Return None if that is not allowed."""
+async def take_new_id(context: RepairContext, facts: Facts, repair: Repair) -> Identity:
+    """Replace the member as --auto-join replaces an empty one."""
     config, file = context.config, TicketFile(facts.data_dir.member)
-    if not config.auto_join or len(context.listed.keys() - {config.name}) < OTHERS_MIN:
-        return None
-    if file.load_intact().former_cluster or not context.may_repair():
-        return None
-    log_warn(context.log, "self-repair: taking a new member ID", error=cause)
+    log_warn(context.log, "self-repair: taking a new member ID", error=repair.cause)
     unsaved = _UnsavedTickets(Tickets())
     with extending_start(), facts.data_dir.lock():
         # It never bootstraps a cluster: a bug can make the WALs of all members look corrupt.
@@ -91,15 +81,27 @@ async def answering_peers(context: RepairContext, status: Status | None) -> Asyn
         http.abort()
 
 
-async def wait_for_voters(context: RepairContext, place: Place) -> None:
-    """Return when the member may go on under its old ID: see lost_log.py."""
-    log, ask, advice = context.log, context.tls.fetch, context.advise_replacement(place.member_id)
+async def wait_for_voters(context: RepairContext, facts: Facts, repair: Repair) -> bool:
+    """Return False when the table lets the member go on under its old ID, or True if other files have appeared."""
+    log, place, last_seen = context.log, facts.repair.place, facts.fingerprint
+    assert place is not None
+    advice = context.advise_replacement(place.member_id)
 
-    async def check() -> None:
-        await check_others_are_current(place, await find_others(place, context.listed_urls, ask), ask)
+    async def check() -> bool:
+        nonlocal last_seen
+        facts.repair.voters = await RepairSurvey(context, place).ask_voters()
+        before, last_seen = last_seen, facts.data_dir.fingerprint()
+        if last_seen != before:
+            raise MustWait("the data directory is changing")
+        if last_seen != facts.fingerprint:
+            return True
+        if isinstance(outcome := decide(facts), Repair):
+            raise MustWait(outcome.awaited)
+        log_warn(log, f"{repair.cause}, and goes on under its old ID, which is a risk", advice=advice)
+        return False
 
-    status = Status(cluster_id=place.cluster_id, member_id=place.member_id, last_index=place.last_index)
+    status = Status(cluster_id=place.cluster_id, member_id=place.member_id, last_index=facts.log.last_index)
     with extending_start():
         async with answering_peers(context, status):
-            await repeat(check, log, "this member has lost log entries, and waits for all voters", advice=advice)
-    log_warn(log, "this member has lost log entries, and goes on under its old ID, which is a risk", advice=advice)
+            text = f"{repair.cause}, and waits for all voters"
+            return await repeat(check, log, text, advice=f"{advice}. {repair.way_out}")

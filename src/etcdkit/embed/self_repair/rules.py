@@ -12,7 +12,7 @@ during the repair, so its peers see a slow restart, provided that it forgets non
   * The vote stays, unless the term rises: the member has not voted in that term.
   * The commit index never falls. If X is below it, the entries after X are replayed, so the log must have them.
 
-The argument assumes that the log was not rolled back (lost_log.py), and that the donor has not diverged (hashes.py).
+The argument assumes that the log was not rolled back and that the donor has not diverged (datadir/peers.py).
 """
 
 from __future__ import annotations

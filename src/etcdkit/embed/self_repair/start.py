@@ -1,30 +1,28 @@
-"""Connects self-repair to a member's start and end. The feature gate SelfRepair turns all of it off.
+"""Carries out the repairs that the decision table plans (server.datadir.repairs), and records what a run has found.
 
-A member keeps its ID only while it keeps its log, term and vote:
-
-    store corrupt or missing    the same ID: rebuild it, or get a peer's snapshot (store_repair.py, rules.py)
-    WAL corrupt                 set aside segments that are not needed; else a new ID, with --auto-join (log_repair.py)
-    log entries lost            a new ID, with --auto-join; else wait for all voters (lost_log.py)
-
-A running member only records what it has found (record.py), and exits. The next start acts, and then plans again.
-The repairs are imported where they are used: a healthy start does not need them.
+A running member only records, and exits. The next start acts. The steps are imported where they are used: a healthy
+start does not need them.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import replace
+from typing import Any, Final
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import EntriesLost, LogRefused, StorageError
 from etcdkit.base.log import log_error, log_warn
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
+from etcdkit.server.bootstrap.past_learners import find_past_learners
 from etcdkit.server.bootstrap.recover import Identity
-from etcdkit.server.datadir.decide import Action, Plan, decide
+from etcdkit.server.datadir.decide import Plan, decide
 from etcdkit.server.datadir.facts import Facts
-from etcdkit.server.datadir.inspect import inspect
-from etcdkit.server.datadir.refusal import Reason, StartRefusal
+from etcdkit.server.datadir.peers import Place
+from etcdkit.server.datadir.refusal import StartRefusal
+from etcdkit.server.datadir.repairs import Repair, RepairStep, record_install, record_start
 from etcdkit.server.server import Server
 from etcdkit.server.upkeep.corruption_check import DataInconsistent
 from etcdkit.storage.backend.damage import StoreDamaged
@@ -33,116 +31,94 @@ from etcdkit.storage.bolt.pages import BoltError
 FindIdentity = Callable[[Plan], Awaitable[Identity]]
 OpenServer = Callable[[Plan, Identity], Server]
 
+# Clients wait so long for the first comparison of an unconfirmed store. Raft does not wait.
+FIRST_COMPARISON_SECONDS_MAX: Final = 5.0
+
 
 class SelfRepair:
     def __init__(self, context: RepairContext) -> None:
         self._context = context
         self._record = context.record
-        self._is_on = context.config.self_repair and not context.config.force_new_cluster
-        self._known_identity: Identity | None = None
-        self._has_waited = False
-        self._has_repaired_store = False
+        self._identity: Identity | None = None  # that the cluster has given to this member
+        self._is_rebuilding = False
 
     async def open(self, find_identity: FindIdentity, open_server: OpenServer) -> Server:
         """Return the member's server, after the repairs and waits that its files need."""
-        data_dir = self._context.data_dir
-        if self._is_on and self._record.load().is_replaced:
-            from etcdkit.embed.self_repair.log_repair import move_replaced_member
-
-            with data_dir.lock():
-                move_replaced_member(self._context)
+        context = self._context
+        facts = context.inspect()
+        damage: StorageError | None = None
         while True:
-            facts = inspect(data_dir)
+            outcome = decide(facts)
+            if isinstance(outcome, StartRefusal):
+                if outcome.obstacle:
+                    log_warn(context.log, "self-repair: not attempted", reason=outcome.obstacle)
+                raise damage if damage and str(damage) == str(outcome) else outcome
+            if isinstance(outcome, Repair):
+                if await self._carry_out(facts, outcome):
+                    facts = context.inspect()
+                continue
+            identity = self._identity or await self._find_identity(find_identity, outcome)
+            if self._maybe_place_empty(facts, identity):
+                continue
+            if (record := record_install(outcome)) != facts.repair.record:
+                self._record.save(record)
             try:
-                plan = decide(facts)
-                if isinstance(plan, StartRefusal):
-                    raise plan
-                identity = self._known_identity or await self._find_identity(find_identity, plan)
-                if self._is_on and (await self._repair_suspect(plan) or await self._guard_id(facts, identity)):
-                    continue
-                server = open_server(plan, identity)
-                self._on_opened(server, plan)
-                return server
-            except AlreadyBootstrapped as error:
-                self._record_lost(error.member_id, index=1)
-                raise StartError(f"{error}. {self._context.advise_replacement(error.member_id)}") from None
-            except (StartRefusal, StoreDamaged, BoltError) as error:
-                if not (self._is_on and await self._repair(facts, error)):
-                    raise
+                server = open_server(outcome, identity)
+            except (StoreDamaged, BoltError) as error:
+                damage, facts = error, context.inspect(damage=str(error))
+                continue
+            del damage  # its traceback would keep the facts, and so the old WAL segments, open
+            self._on_opened(server, outcome)
+            return server
+
+    async def _carry_out(self, facts: Facts, repair: Repair) -> bool:
+        """Return whether files have changed. Otherwise `facts` has the peers' answers now."""
+        from etcdkit.embed.self_repair import log_repair, store_repair
+
+        context = self._context
+        match repair.step:
+            case RepairStep.MOVE_ASIDE:
+                with facts.data_dir.lock():
+                    log_repair.move_replaced_member(context)
+            case RepairStep.DROP_SEGMENTS:
+                log_repair.drop_segments(context, facts, repair)
+            case RepairStep.REPLACE:
+                self._identity = await log_repair.take_new_id(context, facts, repair)
+            case RepairStep.WAIT_FOR_VOTERS:
+                if not await log_repair.wait_for_voters(context, facts, repair):
+                    return False
+                self._identity = None
+            case RepairStep.WAIT_FOR_DONOR | RepairStep.FETCH:
+                return await store_repair.fetch_store(context, facts, repair)
+            case RepairStep.REBUILD:
+                store_repair.rebuild_store(context, facts, repair)
+        return True
 
     async def _find_identity(self, find_identity: FindIdentity, plan: Plan) -> Identity:
-        config = self._context.config
-        if not self._is_on or config.has_wal or config.auto_join or config.initial_cluster_state != "existing":
+        context, config = self._context, self._context.config
+        if context.is_on and not config.has_wal and not config.auto_join and config.initial_cluster_state == "existing":
+            from etcdkit.embed.self_repair.log_repair import answering_peers
+
+            async with answering_peers(context, None):
+                self._identity = await find_identity(plan)
+            return self._identity
+        try:
             return await find_identity(plan)
-        from etcdkit.embed.self_repair.log_repair import answering_peers
+        except AlreadyBootstrapped as error:
+            self._record_lost(error.member_id, index=1)
+            raise StartError(f"{error}. {context.advise_replacement(error.member_id)}") from None
 
-        async with answering_peers(self._context, None):
-            return await find_identity(plan)
-
-    async def _repair(self, facts: Facts, error: StorageError) -> bool:
-        from etcdkit.embed.self_repair.log_repair import drop_unneeded_segments
-
-        if not isinstance(error, StartRefusal):  # the attempt to open may have changed files
-            return await self._repair_store(inspect(facts.data_dir), str(error), may_wait=True)
-        if error.reason in (Reason.STORE_CORRUPT, Reason.STORE_MISSING):
-            return await self._repair_store(facts, str(error), may_wait=True)
-        if error.reason == Reason.LOG_CORRUPT:
-            return drop_unneeded_segments(self._context, facts, str(error)) or await self._replace(facts, str(error))
-        return False
-
-    async def _repair_store(self, facts: Facts, cause: str, *, may_wait: bool) -> bool:
-        from etcdkit.embed.self_repair.store_repair import repair_store
-
-        if self._has_repaired_store:  # the new one is refused, too
-            return False
-        self._has_repaired_store = await repair_store(self._context, facts, cause, may_wait=may_wait)
-        return self._has_repaired_store
-
-    async def _repair_suspect(self, plan: Plan) -> bool:
-        """The checks of a start may miss what the last run has found.
-
-        But that may have been a false alarm on all members, so without a donor those checks decide.
-        """
-        facts = plan.facts
-        if not self._record.load().differs:
-            cause = "the last run found corruption"
-            return self._context.is_store_suspect() and await self._repair_store(facts, cause, may_wait=False)
-        if plan.action != Action.OPEN or self._record.accept_mark.exists():
-            return False
-        cause = "the repaired store differs from that of a peer"
-        if not await self._repair_store(facts, cause, may_wait=True):
-            raise DataInconsistent(f"{cause}. {self._context.advise_replacement(facts.log.member_id)}")
-        return True
-
-    async def _replace(self, facts: Facts, cause: str) -> bool:
-        from etcdkit.embed.self_repair.log_repair import take_new_id
-
-        self._known_identity = await take_new_id(self._context, facts, cause)
-        return self._known_identity is not None
-
-    async def _guard_id(self, facts: Facts, identity: Identity) -> bool:
-        """If the member has lost entries, replace it or wait, and return True."""
-        has_log, joined = facts.log.is_intact, identity.existing_cluster
-        if self._has_waited or (self._context.config.auto_join and not has_log):
+    def _maybe_place_empty(self, facts: Facts, identity: Identity) -> bool:
+        """Only its identity shows whether a member without a log has lost entries. Return whether facts were added."""
+        repair, joined = facts.repair, identity.existing_cluster
+        if not self._context.is_on or self._context.config.auto_join or facts.log.is_intact or repair.place:
             return False
         if joined and any(member.id == joined.member_id and member.client_urls for member in joined.remotes):
-            self._record.save(self._record.load().with_loss(member_id=joined.member_id, index=1))
-        record = self._record.load()
-        if not record.lost_id:
-            return False
-        from etcdkit.embed.self_repair.log_repair import wait_for_voters
-        from etcdkit.embed.self_repair.place import place_of_empty, read_place
-
-        place = read_place(facts.log) if has_log else place_of_empty(identity)
-        if not record.is_log_short(member_id=place.member_id, last_index=place.last_index):
-            return False
-        # If members are restored one by one, the old leader calls them. A new ID would undo their restore.
-        if facts.log.is_just_restored or not await self._replace(facts, "this member has lost log entries"):
-            await wait_for_voters(self._context, place)
-            self._has_waited = True
-            # Asking again would be slow: members that have waited together do not answer each other now.
-            self._known_identity = identity if joined else None
-        return True
+            repair.record = self._record.load().with_loss(member_id=joined.member_id, index=1)
+            self._record.save(repair.record)
+        cluster = joined or identity.new_cluster()
+        repair.place = Place(cluster_id=cluster.cluster_id, member_id=cluster.member_id, members=cluster.members)
+        return repair.record.lost_id == cluster.member_id
 
     # -- with a server
 
@@ -151,28 +127,68 @@ class SelfRepair:
             if isinstance(error := server.fatal.result(), EntriesLost):
                 self._record_lost(server.member_id, index=error.index)
 
-        server.fatal.add_done_callback(note_end)
-        with suppress(StorageError):  # at worst, the next start waits again
-            record = self._record.load()
-            server.metrics.self_repairs_total = record.repairs_total
-            server.metrics.self_repair_last_seconds = record.repair_times[-1] if record.repair_times else 0
-            is_new_store = plan.action != Action.OPEN or self._context.config.force_new_cluster
-            if is_new_store or self._record.accept_mark.exists():
-                record = replace(record, differs=False)
-            if is_new_store and record.is_unchecked and plan.source is not plan.facts.received:
-                record = replace(record, origin_id=server.member_id)
-            server.metrics.is_unconfirmed_copy = record.is_unconfirmed_copy(server.member_id)
-            self._record.save(replace(record, lost_id=0, is_replaced=False))
+        def forget_origin() -> None:
+            """A leader's snapshot has replaced the store, so that leader alone must not confirm it."""
+            if server.metrics.is_store_unconfirmed:
+                server.metrics.is_unconfirmed_copy = True
+                self._context.origin_id = 0
+                with suppress(StorageError):
+                    self._record.update(origin_id=0)
 
-    def on_serving(self, server: Server) -> None:
-        if self._is_on and self._record.load().is_unchecked:
+        server.fatal.add_done_callback(note_end)
+        server.state.applier.on_restored = forget_origin
+        if plan.facts.repair.is_suspect and not plan.facts.repair.record.differs:
+            log_warn(
+                server.log, "self-repair: the last run found corruption, but this start did not; keeping the store"
+            )
+        record = record_start(plan, server.member_id, is_forced=self._context.config.force_new_cluster)
+        with suppress(StorageError):  # at worst, the next start waits again
+            self._record.save(record)
+        self._context.origin_id = record.origin_id
+        server.metrics.self_repairs_total = record.repairs_total
+        server.metrics.self_repair_last_seconds = record.repair_times[-1] if record.repair_times else 0
+        server.metrics.is_store_unconfirmed = record.is_unchecked
+        server.metrics.is_unconfirmed_copy = record.is_unconfirmed_copy(server.member_id)
+        server.membership.past_learners = find_past_learners(plan)
+        self._is_rebuilding = record.is_rebuilding
+        if record.is_rebuilding:
+            server.state.applier.rebuild_index = server.recovered.hard_state.commit
+
+    async def before_serving(self, server: Server) -> None:
+        """Raise DataInconsistent if the first comparison bars the store."""
+        if self._is_rebuilding:
+            await self._wait_step(server, server.tasks.start(self._finish_rebuild(server)), None)
+        if self._context.is_on and server.metrics.is_store_unconfirmed:
             from etcdkit.embed.self_repair.confirm import Confirmation
 
-            server.tasks.start(Confirmation(server, self._context).run())
+            confirmation = Confirmation(server, self._context)
+            server.tasks.start(confirmation.run())
+            repair = self._context.store_repair
+            if repair is None or repair.donor is None:  # a donor was compared just now
+                await self._wait_step(server, confirmation.first_result, FIRST_COMPARISON_SECONDS_MAX)
+
+    async def _wait_step(self, server: Server, step: asyncio.Future[None], seconds: float | None) -> None:
+        ends: set[asyncio.Future[Any]] = {step, server.fatal}
+        await asyncio.wait(ends, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        if server.fatal.done():
+            raise server.fatal.result()
+
+    async def _finish_rebuild(self, server: Server) -> None:
+        """The log has no defragmentations, so the file has the largest size that the store has ever had."""
+        server.backend.commit_soon()
+        while server.backend.committed_index < server.state.applier.rebuild_index:  # until then, its size is unknown
+            await asyncio.sleep(server.settings.tick_seconds)
+        try:
+            if 0 < server.settings.quota_bytes < 2 * server.backend.size_bytes():
+                await server.upkeep.maintenance.defragment()
+        except EtcdError as error:
+            log_warn(server.log, "self-repair: cannot defragment the rebuilt store", error=str(error))
+        with suppress(StorageError):
+            self._record.update(is_rebuilding=False, member_ids=(), members_index=0)
 
     def on_closed(self, server: Server) -> None:
         error = server.fatal.result() if server.fatal.done() else None
-        if self._is_on and isinstance(error, StoreDamaged | DataInconsistent):
+        if self._context.is_on and isinstance(error, StoreDamaged | DataInconsistent):
             log_warn(self._context.log, "self-repair: start this member again, and it tries to repair its store")
             with suppress(StorageError, OSError):  # the next start verifies the store anyway
                 self._record.update(
@@ -187,7 +203,7 @@ class SelfRepair:
 
     def _record_lost(self, member_id: int, *, index: int) -> None:
         try:
-            if self._is_on:
+            if self._context.is_on:
                 self._record.save(self._record.load().with_loss(member_id=member_id, index=index))
         except StorageError as error:
             log_error(self._context.log, "cannot record the loss of log entries; replace this member", error=str(error))

@@ -1,4 +1,4 @@
-"""What a member asks its peers before it starts Raft: who the members are, and how far each of them is.
+"""Asks the peers for the facts of `server.datadir.peers`. It decides nothing, and raises no alarm.
 
 GET /self-repair    a Status as JSON; 404 from upstream, from earlier releases, and with the feature gate off
 """
@@ -7,83 +7,142 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass, fields
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from etcdkit.base.errors import EtcdError
 from etcdkit.embed.auto_join.survey import ASK_SECONDS_MAX, HasData, ask_peer
-from etcdkit.embed.self_repair.place import Place
-from etcdkit.embed.self_repair.rules import Unusable
-from etcdkit.server.bootstrap.version_check import Ask
+from etcdkit.server.bootstrap.version_check import DOWNGRADE_PATH
+from etcdkit.server.datadir.peers import STATUS_VERSION, HistoryHash, PeerFacts, Place, Status, are_quorum
+from etcdkit.server.membership.peer_requests import HashAnswer, PeerHashes
 from etcdkit.state.members import Member
+from etcdkit.state.mvcc.hash_kv import KvHash
+
+if TYPE_CHECKING:
+    from etcdkit.embed.self_repair.context import RepairContext
 
 STATUS_PATH: Final = "/self-repair"
-UNCONFIRMED: Final = "its store is an unconfirmed copy; its log says how to accept that"
+# For a store of 8 GB on a busy member. Only members that have just answered are asked.
+HASH_SECONDS_MAX: Final = 120.0
+# For a peer to reach the revision, or to apply a compaction.
+RETRY_SECONDS: Final = 0.5
 
 
-class Unsupported(Unusable):
-    """The peer runs, but has no self-repair."""
+@dataclass(frozen=True, slots=True)
+class _Listed:
+    members: Sequence[Member]
+
+    def get_members(self) -> list[Member]:
+        return list(self.members)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Status:
-    cluster_id: int
-    member_id: int
-    last_index: int  # of its log; 0 if it is empty
-    is_running: bool = False  # otherwise it waits, because it has lost entries
-    is_leader: bool = False
-    has_corrupt_alarm: bool = False
-    applied_index: int = 0
-    applied_term: int = 0
-    revision: int = 0
-    sending_to: int = 0  # the ID of the member that gets its snapshot now
-    is_unconfirmed_copy: bool = False  # then it is neither a donor nor a witness
+class RepairSurvey:
+    def __init__(self, context: RepairContext, place: Place) -> None:
+        self.place = place
+        self._listed_urls = context.listed_urls
+        self._fetch = context.tls.fetch
+        self._log = context.log
 
+    async def find_others(self) -> list[Member]:
+        """Return each other member that a peer lists: our own list may be old. If no peer answers, it must do."""
+        place = self.place
+        if place.is_alone:
+            return []
+        urls = sorted({*self._listed_urls, *(url for member in place.others for url in member.peer_urls)})
+        views = await asyncio.gather(*map(self._ask_members, urls))
+        found: dict[int, Member] = {}
+        for member in [member for view in views if view for member in view.members] or place.members:
+            if member.id not in found or found[member.id].is_learner:  # a peer may not know of a promotion yet
+                found[member.id] = member
+        return [found[member_id] for member_id in sorted(found) if member_id != place.member_id]
 
-async def find_others(place: Place, listed_urls: Sequence[str], ask: Ask) -> list[Member]:
-    """Return each other member that a peer lists: our own list may be old. If no peer answers, it must do."""
-    if place.members and not place.others:
-        return []
-    urls = sorted({*listed_urls, *(url for member in place.others for url in member.peer_urls)})
-    replies = await asyncio.gather(*(ask_peer(url, ask) for url in urls))
-    views = [reply for reply in replies if isinstance(reply, HasData) and reply.cluster_id == place.cluster_id]
-    found: dict[int, Member] = {}
-    for member in [member for view in views for member in view.members] or place.members:
-        if member.id not in found or found[member.id].is_learner:  # a peer may not know of a promotion yet
-            found[member.id] = member
-    return [found[member_id] for member_id in sorted(found) if member_id != place.member_id]
+    async def _ask_members(self, url: str) -> HasData | None:
+        reply = await ask_peer(url, self._fetch)
+        return reply if isinstance(reply, HasData) and reply.cluster_id == self.place.cluster_id else None
 
+    async def ask_all(self, members: Sequence[Member]) -> list[PeerFacts]:
+        return await asyncio.gather(*map(self.ask_status, members))
 
-async def ask_status(member: Member, cluster_id: int, ask: Ask) -> tuple[str, Status]:
-    """Return the member's first URL that answers, and its status. Raise Unusable."""
-    why = "it has no peer URL"
-    for url in member.peer_urls:
-        try:
-            answer = await ask(url + STATUS_PATH, timeout_seconds=ASK_SECONDS_MAX)
-        except OSError as error:
-            why = str(error) or "no answer in time"
-            continue
+    async def ask_status(self, member: Member) -> PeerFacts:
+        why = "it has no peer URL"
+        for url in member.peer_urls:
+            try:
+                return await self._ask_url(member, url)
+            except (OSError, ValueError) as error:
+                why = str(error) or "no answer in time"
+        return PeerFacts(member=member, error=why)
+
+    async def _ask_url(self, member: Member, url: str) -> PeerFacts:
+        answer = await self._fetch(url + STATUS_PATH, timeout_seconds=ASK_SECONDS_MAX)
         if answer.status == 404:
-            raise Unsupported("it does not support self-repair")
+            if not await self._ask_members(url):
+                raise ValueError("its URL does not lead to this cluster")
+            return PeerFacts(member=member, url=url, lacks_self_repair=True)
         if answer.status != 200:
-            raise Unusable(f"it does not serve (HTTP status {answer.status})")
-        status = _parse_status(answer.body)
-        if (status.cluster_id, status.member_id) != (cluster_id, member.id):
-            raise Unusable(f"another member answers at {url}")
-        return url, status
-    raise Unusable(why)
+            raise ValueError(f"it does not serve (HTTP status {answer.status})")
+        status = parse_status(answer.body)
+        if (status.cluster_id, status.member_id) != (self.place.cluster_id, member.id):
+            raise ValueError(f"another member answers at {url}")
+        return PeerFacts(member=member, url=url, status=status)
+
+    async def ask_voters(self) -> list[PeerFacts]:
+        voters = await self.ask_all([member for member in await self.find_others() if not member.is_learner])
+        if are_quorum(voters):
+            await asyncio.gather(*(self._ask_read(peer) for peer in voters if peer.is_running))
+        return voters
+
+    async def _ask_read(self, peer: PeerFacts) -> None:
+        """This path does a linearizable read without credentials. Of etcd 3.4, we can know only that it answers."""
+        with suppress(OSError):
+            answer = await self._fetch(peer.url + DOWNGRADE_PATH, timeout_seconds=ASK_SECONDS_MAX)
+            peer.can_read = answer.status in (200, 404)
+
+    async def ask_hashes(
+        self, members: Sequence[Member], revision: int, hash_own: Callable[[int], Awaitable[KvHash]] | None = None
+    ) -> dict[int, HistoryHash]:
+        """Return the hashes by member ID, from the attempt in which most of them can be compared."""
+        peers = PeerHashes(
+            _Listed(members),
+            self._fetch,
+            own_id=0,
+            cluster_id=self.place.cluster_id,
+            timeout_seconds=HASH_SECONDS_MAX,
+            log=self._log,
+        )
+        best: dict[int, HistoryHash] = {}
+        # 0 is each member's own revision. It helps an idle cluster whose newest revision is compacted.
+        for asked in (revision, revision, 0):
+            found = {each.member_id: _history_of(each.answer, asked) for each in await peers.ask(asked) if each.answer}
+            if hash_own:
+                with suppress(EtcdError):  # the revision was compacted meanwhile
+                    found[self.place.member_id] = _history_of(await hash_own(asked), asked)
+            best = max(found, best, key=_count_comparable)
+            if len(best) == len(members) + bool(hash_own) and len(set(best.values())) == 1:
+                break
+            await asyncio.sleep(RETRY_SECONDS)
+        return best
 
 
-def _parse_status(body: bytes) -> Status:
+def _history_of(answer: HashAnswer | KvHash, asked: int) -> HistoryHash:
+    return HistoryHash((answer.compact_revision, asked or answer.revision), answer.hash)
+
+
+def _count_comparable(hashes: dict[int, HistoryHash]) -> int:
+    return max(Counter(each.revisions for each in hashes.values()).values(), default=0)
+
+
+def parse_status(body: bytes) -> Status:
+    """Ignore the fields of later releases. Raise ValueError."""
     try:
         record = json.loads(body)
         status = Status(**{field.name: record[field.name] for field in fields(Status) if field.name in record})
-        if all(isinstance(value, int) for value in asdict(status).values()):
-            return status
     except (ValueError, TypeError, RecursionError):
-        pass
-    raise Unusable("its answer is not that of a member")
-
-
-def name_of(member: Member) -> str:
-    return member.name or ",".join(member.peer_urls)
+        status = None
+    if status is None or not all(isinstance(value, int) for value in asdict(status).values()):
+        raise ValueError("its answer is not that of a member")
+    if status.version > STATUS_VERSION:
+        raise ValueError(f"its answer has version {status.version}; upgrade this member")
+    return status

@@ -221,12 +221,14 @@ def _restart(plan: Plan, snapshotter: Snapshotter, identity: Identity, unsafe_no
     snapshotter.remove_orphans()
     contents = WalContents(wal.metadata, log.hard_state, plan.entries_after(snapshot.index))
     metadata = etcdserver_pb2.Metadata.FromString(contents.metadata)
-    if contents.hard_state.is_empty():
-        try:
+    try:
+        if contents.hard_state.is_empty():
             _finish_new_cluster(wal, contents, metadata, identity)
-        except BaseException:
-            wal.close()
-            raise
+        elif plan.source.index > log.last_index and log.is_v2_backup:
+            _extend_backup(wal, contents, plan)
+    except BaseException:
+        wal.close()
+        raise
     return Recovered(
         member_id=metadata.NodeID,
         cluster_id=metadata.ClusterID,
@@ -240,6 +242,16 @@ def _restart(plan: Plan, snapshotter: Snapshotter, identity: Identity, unsafe_no
         joined_version=identity.joined_version,
         is_snapshot_unsaved=snapshot is not log.snapshot,
     )
+
+
+def _extend_backup(wal: Wal, contents: WalContents, plan: Plan) -> None:
+    """Add empty entries up to the index of a `db` that was copied after the backup. Updates `contents`."""
+    log, database = plan.facts.log, plan.source
+    term = max(log.last_term, database.term)
+    entries = [Entry(term, index) for index in range(log.last_index + 1, database.index + 1)]
+    contents.hard_state = HardState(max(term, log.hard_state.term), 0, database.index)
+    wal.persist(wal.encode(entries, contents.hard_state))
+    contents.entries.extend(StoredEntries(entries))
 
 
 def _finish_new_cluster(wal: Wal, contents: WalContents, metadata: etcdserver_pb2.Metadata, identity: Identity) -> None:

@@ -114,7 +114,7 @@ def _tie_to_log(plan: Plan, version: StoreVersion, log: logging.Logger) -> None:
             digest = digest_of_file(data_dir.imported_db)
     store_id = known.store_id or facts.database.store_id or make_id()
     began_empty = plan.action == Action.CREATE or (known.began_empty and plan.action != Action.IMPORT)
-    wanted = IdFile(store_id, digest, known.has_unlogged_data or plan.has_unlogged_data, began_empty)
+    wanted = IdFile(store_id, digest, known.has_unlogged_data or plan.has_unlogged_data, began_empty, known.unknown)
     try:
         if wanted != facts.log.id_file:
             write_atomically(data_dir.id_file, wanted.encode())

@@ -12,6 +12,7 @@
     otherwise                                                   is refused
 
 A missing `.snap` is made from the database or the log if they have all that it held. Otherwise the start is refused.
+The rows of repairs.py then turn some of these results into a repair or a wait.
 """
 
 from __future__ import annotations
@@ -25,8 +26,9 @@ from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Snapshot
 from etcdkit.server.bootstrap.snapshot_from_store import make_snapshot
 from etcdkit.server.datadir.facts import RESTORE_TERM, DatabaseFacts, Facts, State
-from etcdkit.server.datadir.mismatch import find_mismatch
+from etcdkit.server.datadir.mismatch import advise_on_copied_store, find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
+from etcdkit.server.datadir.repairs import Repair, plan_repair
 from etcdkit.state.members import Member
 from etcdkit.state.members.membership import conf_state_of, make_v2store
 from etcdkit.state.members.versions import behavior_of
@@ -35,6 +37,8 @@ from etcdkit.storage.schema import buckets, records
 from etcdkit.storage.wal.stored_entries import StoredEntries
 
 _UNUSABLE: Final = {State.LOCKED: Reason.LOCKED, State.TOO_NEW: Reason.TOO_NEW, State.UNREADABLE: Reason.UNREADABLE}
+# The `db` in a backup of a running member is copied a moment after the log. A start fills that gap in memory.
+BACKUP_LAG_ENTRIES_MAX: Final = 100_000
 
 
 class Action(StrEnum):
@@ -57,6 +61,15 @@ class Plan:
         """A database that upstream has sent can have a lower index than its snapshot."""
         return max(self.source.index, self.snapshot.index)
 
+    @property
+    def keeps_store(self) -> bool:
+        return self.action in (Action.OPEN, Action.MOVE)
+
+    @property
+    def is_rebuild(self) -> bool:
+        """Whether the store is made again from the member's own history."""
+        return self.facts.log.is_intact and (self.action == Action.CREATE or self.source is self.facts.imported)
+
     def entries_after(self, index: int) -> StoredEntries:
         log = self.facts.log
         assert index >= log.start.index
@@ -77,7 +90,15 @@ class Plan:
         return self.snapshot.is_empty() and log.lacks_last_write(self.source)
 
 
-def decide(facts: Facts) -> Plan | StartRefusal:
+def decide(facts: Facts) -> Plan | Repair | StartRefusal:
+    outcome = decide_by_files(facts)
+    repair = plan_repair(facts, outcome) if facts.repair.is_on else None
+    return repair or outcome
+
+
+def decide_by_files(facts: Facts) -> Plan | StartRefusal:
+    if facts.damage:
+        return StartRefusal(Reason.STORE_CORRUPT, facts.damage)
     for row in (find_unusable, find_mismatch, _corrupt_log, _missing_log, _corrupt_database, _log_behind):
         if refusal := row(facts):
             return refusal
@@ -134,9 +155,9 @@ def _log_behind(facts: Facts) -> StartRefusal | None:
     if not log.is_intact:
         return None
     end = f"but the log ends at index {log.last_index}"
-    if database.index > log.last_index:
+    if database.index > log.last_index + (BACKUP_LAG_ENTRIES_MAX if log.is_v2_backup else 0):
         cause = f"the store has applied index {database.index}, {end}: the log is an old copy, or has lost its end"
-        return _refuse(facts, Reason.LOG_BEHIND, cause)
+        return _refuse(facts, Reason.LOG_BEHIND, cause + (advise_on_copied_store(facts) if database.is_bolt else ""))
     # In a larger cluster, a crash leaves such a file of the leader's. Earlier releases have served beside one.
     is_own = len(later.conf_state.voters) == 1 and not later.conf_state.learners
     if is_own and later.index > log.last_index and not (log.is_just_restored or facts.is_old_layout):
@@ -158,7 +179,7 @@ def _choose_source(facts: Facts) -> tuple[Action, DatabaseFacts] | None:
     if received and received.is_intact:
         return Action.INSTALL, received
     # An imported database may have had keys before the log began, and not every such restore leaves a sign.
-    may_lack_keys = log.id_file.import_digest or (imported and log.lacks_last_write(imported))
+    may_lack_keys = log.id_file.may_lack_keys or (imported and log.lacks_last_write(imported))
     if not needed and not may_lack_keys:
         return Action.CREATE, DatabaseFacts(path=facts.data_dir.db)
     if imported and imported.is_intact and facts.is_import_of_log and needed <= imported.index <= log.last_index:

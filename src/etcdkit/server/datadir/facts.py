@@ -12,6 +12,8 @@ from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import HardState, Snapshot
 from etcdkit.pb.rpc_pb2 import PutRequest
 from etcdkit.server.datadir.layout import DataDir, Fingerprint
+from etcdkit.server.datadir.peers import PeerFacts, Place
+from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.store_id import IdFile
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.wal import WalSnapshot, reader
@@ -19,6 +21,8 @@ from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # No leader has this term: the first election is for term 2.
 RESTORE_TERM: Final = 1
+# With fewer, the peers are no quorum that could remove the old ID of a member.
+REPLACING_PEERS_MIN: Final = 2
 
 
 class State(StrEnum):
@@ -97,6 +101,12 @@ class LogFacts:
     def is_just_restored(self) -> bool:
         return self.restore_index > 0 and self.hard_state.term == RESTORE_TERM
 
+    @property
+    def is_v2_backup(self) -> bool:
+        """Only `etcdctl backup` writes a log without members. It has new IDs, so it fits the `db` of any member."""
+        has_members = self.snapshot.conf_state.voters or self.entries.conf_changes()
+        return not self.snapshot.is_empty() and not has_members
+
     def find_term(self, index: int) -> int | None:
         if self.start.index < index <= self.last_index:
             return self.entries[index - self.start.index - 1].term
@@ -119,6 +129,32 @@ class LogFacts:
 
 
 @dataclass(slots=True, kw_only=True)
+class RepairFacts:
+    """What the rows of repairs.py need beside the state of the files."""
+
+    record: RepairRecord = field(default_factory=RepairRecord)
+    record_error: str = ""
+    is_suspect: bool = False  # the store is still the file that the last run found corrupt
+    is_accepted: bool = False  # by an operator
+    # A member takes these from its flags and its start. Offline commands assume the usual.
+    is_on: bool = True
+    obstacle: str = ""  # to any change of files
+    may_replace: bool = False  # by --auto-join
+    is_store_new: bool = False  # this start has repaired it
+    # These are read only if there is a sign of a fault.
+    place: Place | None = None
+    snapshot_member_ids: set[int] = field(default_factory=set)  # removed ones, too
+    may_lack_volume: bool = False
+    rebuild_index: int | None = None  # the snapshot after which the log can rebuild the store: 0 for none
+    room_error: str = ""  # why the disk cannot take a rebuilt store
+    unneeded_segments: list[Path] = field(default_factory=list)  # without them, a corrupt log is intact
+    # The peers' answers; None until they are asked.
+    donors: list[PeerFacts] | None = None
+    voters: list[PeerFacts] | None = None
+    acknowledged_index: int = 0  # by this member, as a leader's heartbeat says
+
+
+@dataclass(slots=True, kw_only=True)
 class Facts:
     data_dir: DataDir
     database: DatabaseFacts  # `snap/db`, or the store of a release before 0.5
@@ -135,6 +171,8 @@ class Facts:
     auto_join_cluster_id: int = 0
     store_file: Path | None = None  # see `find_store_file`
     fingerprint: Fingerprint = Fingerprint()
+    damage: str = ""  # that an attempt to start has found in a database
+    repair: RepairFacts = field(default_factory=RepairFacts)
 
     @property
     def is_old_layout(self) -> bool:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +16,7 @@ from etcdkit.base.invariant import InUse, LogRefused, StorageError, TooNew
 from etcdkit.pb.etcdserver_pb2 import Metadata
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.facts import DatabaseFacts, Facts, LogFacts, State
+from etcdkit.server.datadir.facts import REPLACING_PEERS_MIN, DatabaseFacts, Facts, LogFacts, State
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import digest_of_file, parse_id, read_id_file
@@ -36,9 +38,12 @@ from etcdkit.storage.wal.reader import read_unlocked
 _CLUSTER_BUCKETS: Final = (buckets.META, buckets.CLUSTER, buckets.MEMBERS, buckets.MEMBERS_REMOVED)
 
 
-def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True) -> Facts:
-    """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it."""
-    facts = Facts(data_dir=data_dir, database=DatabaseFacts(path=data_dir.db), log=LogFacts())
+def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True, damage: str = "") -> Facts:
+    """`verify`: read all records of a store. Without `open_stores`, read only its ID: LMDB may crash on it.
+
+    `damage` is the corruption that an attempt to start has found.
+    """
+    facts = Facts(data_dir=data_dir, database=DatabaseFacts(path=data_dir.db), log=LogFacts(), damage=damage)
     try:
         with storage_errors(f"cannot read {data_dir.path}"), data_dir.lock():
             facts.fingerprint, facts.store_file = data_dir.fingerprint(), find_store_file(data_dir)
@@ -51,7 +56,11 @@ def inspect(data_dir: DataDir, *, verify: bool = False, open_stores: bool = True
                 # After the move, the earlier release cannot open the store, so all checks come first.
                 read_store(facts.database, verify=verify or facts.is_old_layout)
                 _find_received(facts)
+            _find_imported(facts)
             _read_other_files(facts)
+            _read_record(facts)
+            if open_stores and _may_need_repair(facts):
+                _read_for_repair(facts)
     except StorageError as error:
         facts.database.state = facts.log.state = State.LOCKED if isinstance(error, InUse) else State.UNREADABLE
         facts.database.error = facts.log.error = str(error)
@@ -188,11 +197,15 @@ def _find_received(facts: Facts) -> None:
         read_store(facts.received, verify=True)
 
 
-def _read_other_files(facts: Facts) -> None:
+def _find_imported(facts: Facts) -> None:
     data_dir, log = facts.data_dir, facts.log
     if facts.database.state == State.ABSENT and data_dir.imported_db.exists():
         facts.imported = _read_file(data_dir.imported_db)
         facts.is_import_of_log = is_import_of_log(data_dir, log)
+
+
+def _read_other_files(facts: Facts) -> None:
+    data_dir, log = facts.data_dir, facts.log
     facts.unlinked_store = old_layout.find_unlinked_store(data_dir)
     facts.snap_files = sorted([*data_dir.snap.glob("*.snap"), *data_dir.snap.glob("*.snap.db")])
     last = max(((each.term, each.index) for each in log.recorded), default=(0, 0))
@@ -203,6 +216,39 @@ def _read_other_files(facts: Facts) -> None:
         facts.has_unused_log = not (data_dir.wal.exists() and data_dir.wal.samefile(default_wal))
     with suppress(FileNotFoundError, ValueError, KeyError, TypeError):  # --auto-join decides about a corrupt file
         facts.auto_join_cluster_id = int(json.loads(data_dir.tickets.read_bytes())["cluster_id"], 16)
+
+
+def _read_record(facts: Facts) -> None:
+    repair, file, db = facts.repair, facts.data_dir.record, facts.data_dir.db
+    try:
+        repair.record = file.load()
+    except StorageError as error:
+        repair.record_error = str(error)
+    found_ns = repair.record.corrupt_mtime_ns
+    repair.is_suspect = found_ns != 0 and db.exists() and db.stat().st_mtime_ns == found_ns
+    repair.is_accepted = file.accept_mark.exists()
+    repair.obstacle = file.find_limit(repair.record, time.time())
+    member_count = len(facts.database.cluster_records.get(buckets.MEMBERS, ()))
+    repair.may_replace = facts.auto_join_cluster_id != 0 and member_count > REPLACING_PEERS_MIN
+
+
+def _may_need_repair(facts: Facts) -> bool:
+    if not facts.log.is_intact:
+        return facts.log.state == State.CORRUPT
+    record = facts.repair.record
+    has_faulty_file = not facts.database.is_intact or (facts.received and not facts.received.is_intact)
+    return bool(has_faulty_file or facts.damage or facts.repair.is_suspect or record.differs or record.lost_id)
+
+
+def _read_for_repair(facts: Facts) -> None:
+    from etcdkit.server.datadir.inspect_repair import read_repair_facts
+
+    without_store = replace(facts, database=DatabaseFacts(path=facts.data_dir.db), second=None, damage="")
+    if facts.received is None:
+        _find_received(without_store)
+    if facts.imported is None:
+        _find_imported(without_store)
+    read_repair_facts(facts, without_store)
 
 
 def is_import_of_log(data_dir: DataDir, log: LogFacts) -> bool:

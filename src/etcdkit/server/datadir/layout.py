@@ -12,6 +12,7 @@ from typing import NamedTuple
 from etcdkit.base import system
 from etcdkit.base.files import sync_name
 from etcdkit.base.invariant import InUse, StorageError
+from etcdkit.server.datadir.record import RecordFile
 from etcdkit.storage.backend.store_version import STORE_FILE
 from etcdkit.storage.wal.directory import MARK_NAME
 from etcdkit.storage.wal.names import list_segments
@@ -34,6 +35,7 @@ class DataDir:
         self.db = self.member / STORE_FILE
         self.imported_db = self.snap / "db.imported"
         self.tickets = self.member / "auto-join.json"
+        self.record = RecordFile(self.member)
         self.crash_mark = self.member / "crashed"
         self.old_store_lock = self.member / "store" / "lock"  # releases before 0.5 lock this, and not the store's file
         self.wal = wal_dir or self.member / "wal"

@@ -28,11 +28,22 @@ def find_mismatch(facts: Facts) -> StartRefusal | None:
     if cause is None:
         return None
     text = f"{cause}. Check --data-dir, --wal-dir and their volumes first"
+    if _other_id(facts):
+        text += advise_on_copied_store(facts)
     if facts.database.is_intact and not _two_databases(facts):  # of two, it may be the outdated one
         command = rescue_command(facts.data_dir.path, database=facts.database.path)
         text += ". If the cluster has a quorum, replace this member"
         text += f". Otherwise, to make a new cluster from that database alone, run: {command}"
     return StartRefusal(Reason.MISMATCH, text)
+
+
+def advise_on_copied_store(facts: Facts) -> str:
+    """Nothing in a store proves that it is a peer's: a cluster that is made again has the same IDs."""
+    db = facts.data_dir.db
+    if facts.is_old_layout or not facts.log.store_id or len(facts.log.find_member_ids()) < 2:
+        return ""
+    command = shlex.join(["mv", str(db), f"{db}.copied"])
+    return f". If that file is a copy of a peer's, run `{command}` and start again: the member then repairs itself"
 
 
 def _two_databases(facts: Facts) -> str | None:
@@ -93,7 +104,7 @@ def _other_content(facts: Facts) -> str | None:
     if database.term and not is_upstreams and log.find_term(database.index) not in (None, database.term):
         entry = f"entry {database.index} of term {database.term}"
         return f"{_not_together(facts)}: it has applied {entry}, which the log lacks"
-    if is_same_id(database.store_id, log.store_id) or database.index <= log.restore_index:
+    if is_same_id(database.store_id, log.store_id) or database.index <= log.restore_index or log.is_v2_backup:
         return None
     if database.term and database.member_ids and database.member_ids.isdisjoint(log.find_member_ids()):
         return f"{_not_together(facts)}: they have no member in common"
@@ -114,7 +125,7 @@ def _other_snap(facts: Facts) -> str | None:
 
 def _log_without_id(facts: Facts) -> str | None:
     database, log = facts.database, facts.log
-    if not database.store_id or log.store_id or not log.is_intact:
+    if not database.store_id or log.store_id or not log.is_intact or log.is_v2_backup:
         return None
     if database.state != State.CORRUPT and not log.lacks_last_write(database):
         return None

@@ -9,11 +9,12 @@ from pathlib import Path
 from etcdkit.base.folders import inheriting_owner, keeping_owner
 from etcdkit.base.invariant import StorageError
 from etcdkit.server.datadir import old_layout
-from etcdkit.server.datadir.decide import Plan, decide
+from etcdkit.server.datadir.decide import Plan, decide, decide_by_files
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts, State
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
+from etcdkit.server.datadir.repairs import Repair, find_barred_store
 from etcdkit.storage.backend.damage import StoreDamaged
 from etcdkit.storage.backend.offline import StoreReader
 from etcdkit.storage.backend.pages.file_format import is_lmdb
@@ -22,9 +23,20 @@ from etcdkit.storage.backend.store_version import StoreFolder
 from etcdkit.storage.bolt.reader import BoltReader
 
 
+def _decide_without_repair(facts: Facts) -> Plan | StartRefusal:
+    """Only a member repairs. If it would, the refusal says so before any other advice."""
+    outcome = decide_by_files(facts)
+    if isinstance(outcome, Plan):
+        outcome = find_barred_store(outcome) or outcome
+    if isinstance(outcome, StartRefusal) and isinstance(repair := decide(facts), Repair):
+        advice = str(outcome).removeprefix(repair.cause).lstrip(". ")
+        return StartRefusal(outcome.reason, f"{repair.cause}. First start the member: it tries a self-repair. {advice}")
+    return outcome
+
+
 def plan_start(data_dir: DataDir) -> Plan:
     """Inspect and decide. Raise StartRefusal."""
-    outcome = decide(inspect(data_dir))
+    outcome = _decide_without_repair(inspect(data_dir))
     if isinstance(outcome, StartRefusal):
         raise outcome
     return outcome
@@ -35,7 +47,7 @@ def get_database(facts: Facts) -> DatabaseFacts:
 
     The log may be absent: a --wal-dir need not be named.
     """
-    outcome, database = decide(facts), facts.database
+    outcome, database = _decide_without_repair(facts), facts.database
     if isinstance(outcome, StartRefusal):
         if outcome.reason != Reason.LOG_MISSING:
             raise outcome

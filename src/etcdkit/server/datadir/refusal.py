@@ -20,9 +20,17 @@ class Reason(StrEnum):
     STORE_CORRUPT = "store corrupt"
     STORE_MISSING = "store missing"
     STORE_BEHIND = "store behind"
+    # These are known only from the repair record.
+    STORE_DIFFERS = "store differs"
+    ENTRIES_LOST = "entries lost"
+    REPLACED = "replaced"
 
 
 class StartRefusal(StorageError):
-    def __init__(self, reason: Reason, text: str) -> None:
+    def __init__(self, reason: Reason, text: str, obstacle: str = "") -> None:
         super().__init__(text)
         self.reason = reason
+        self.obstacle = obstacle  # why self-repair does not help
+
+    def with_obstacle(self, obstacle: str) -> StartRefusal:
+        return StartRefusal(self.reason, str(self), obstacle)

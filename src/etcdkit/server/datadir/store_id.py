@@ -3,7 +3,7 @@
 Cluster and member IDs cannot do that: they follow from the flags, so a cluster that is made again has the same ones.
 The log gets its copy first. The file has these words:
 
-    ID [SHA-256 of the bbolt file that was imported for this log] [unlogged] [began-empty]
+    ID [SHA-256 of the bbolt file imported for this log] [unlogged] [began-empty] [words of later releases]
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from etcdkit.storage.wal.files import storage_errors
 ID_DIGITS: Final = 32
 # Two random IDs agree in so many digits with a chance of 1 in 10^22. So a few flipped bits do not make another ID.
 _EQUAL_DIGITS_MIN: Final = 24
+_DIGEST_DIGITS: Final = 64
 _UNLOGGED: Final = b"unlogged"
 _BEGAN_EMPTY: Final = b"began-empty"
 
@@ -27,20 +28,27 @@ class IdFile(NamedTuple):
     import_digest: bytes = b""
     has_unlogged_data: bool = False  # the log began beside a database with keys, so it cannot rebuild the store
     began_empty: bool = False  # it certainly did not. Earlier releases have recorded neither
+    unknown: tuple[bytes, ...] = ()
+
+    @property
+    def may_lack_keys(self) -> bool:
+        """Whether the log may have begun beside a database. An unknown word may be a corrupt one that said so."""
+        return bool(self.import_digest or self.has_unlogged_data or (self.unknown and not self.began_empty))
 
     def encode(self) -> bytes:
         words = [self.store_id, self.import_digest, _UNLOGGED if self.has_unlogged_data else b""]
         if self.began_empty:
             words.append(_BEGAN_EMPTY)
-        return b" ".join(filter(None, words))
+        return b" ".join(filter(None, [*words, *self.unknown]))
 
 
 def read_id_file(path: Path) -> IdFile:
     with storage_errors(f"cannot read {path}"):
         content = path.read_bytes() if path.exists() else b""
     words = content[ID_DIGITS:].split()
-    digest = next((word for word in words if word not in (_UNLOGGED, _BEGAN_EMPTY)), b"")
-    return IdFile(parse_id(content[:ID_DIGITS]), digest, _UNLOGGED in words, _BEGAN_EMPTY in words)
+    digest = next((word for word in words if len(word) == _DIGEST_DIGITS), b"")
+    unknown = tuple(word for word in words if word not in (digest, _UNLOGGED, _BEGAN_EMPTY))
+    return IdFile(parse_id(content[:ID_DIGITS]), digest, _UNLOGGED in words, _BEGAN_EMPTY in words, unknown)
 
 
 def make_id() -> bytes:

@@ -28,6 +28,7 @@ from etcdkit.server.datadir.decide import Plan
 from etcdkit.server.datadir.inspect import open_reader
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.offline import get_database, plan_start
+from etcdkit.server.datadir.repairs import describe_guards
 from etcdkit.state.members.membership import VERSION_PATH
 from etcdkit.state.members.versions import behavior_of, parse_version
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
@@ -45,6 +46,7 @@ class Exported(NamedTuple):
 
     needed: Behavior  # the oldest etcd that starts on it
     of_cluster: Behavior
+    guards: list[str]  # of self-repair, which upstream ignores
 
 
 def export_data_dir(source: DataDir, target: Path) -> Exported:
@@ -72,10 +74,12 @@ def _export(plan: Plan, target: DataDir) -> Exported:
         v2store.recovery(snapshot.data)
         Snapshotter(os.fspath(target.snap)).save(snapshot)
     files.sync_directory(os.fspath(target.snap))
+    if guards := describe_guards(plan.facts):
+        target.record.save(plan.facts.repair.record)
     entries = _copy_log(plan.facts.data_dir.wal, target.wal, plan.facts.log.start)
     logged = [version for kind, version in find_versions(entries) if kind == CLUSTER_VERSION_SET]
     versions = [behavior_of(version) for version in (v2store.find_value(VERSION_PATH) or "", stored, *logged)]
-    return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1])
+    return Exported(max(versions, key=lambda each: parse_version(each.version)), versions[-1], guards)
 
 
 def _copy_log(source: Path, target: Path, start: WalSnapshot) -> StoredEntries:

@@ -41,6 +41,7 @@ from etcdkit.server.datadir.inspect import inspect, is_import_of_log, open_reade
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.mismatch import find_mismatch
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
+from etcdkit.server.datadir.repairs import describe_guards
 from etcdkit.server.datadir.snap_files import find_snapshot, list_snapshot_indexes
 from etcdkit.server.repair.database_state import DatabaseState, find_states, is_member_id
 from etcdkit.server.repair.log_alignment import LogAlignment
@@ -104,7 +105,7 @@ def rescue(data_dir: DataDir, scratch: Path, *, apply_uncertain: bool = False) -
         database = work.open_database()
         stack.callback(database.close)
         v2store = work.read_v2(database)
-        unchecked = list(work.find_unchecked())
+        unchecked = [*work.find_unchecked(), *describe_guards(facts)]
         notes = work.notes + unchecked
         yield Rescued(
             database, v2store, notes, work.missing, work.uncertain, work.has_unapplied, work.version, not unchecked

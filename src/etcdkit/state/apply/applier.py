@@ -14,6 +14,8 @@ Rules
     and the consistent index does not count it: a crash, or a leader's snapshot, may come in between.
   * Their further slices, and compactions, wait while the events of a large revision are encoded. Otherwise watchers
     that are up to date could lose previous values, or be canceled.
+  * A rebuild applies the entries of days within seconds. So each compaction ends before the next entry, as it did then,
+    and logins make no tokens, which would have expired.
 
 Upstream: server/etcdserver/apply.go.
 """
@@ -112,6 +114,8 @@ class Applier:
         self._unfinished: _Unfinished | None = None
         self.is_awaited: Callable[[int], bool] = is_awaited or _is_always_awaited
         self._is_paused: Callable[[], bool] = lambda: False
+        self.on_restored: Callable[[], None] = lambda: None
+        self.rebuild_index = 0  # the entries up to here rebuild a lost store
         self.guarded = False  # an alarm is raised, or authentication is on: every request passes the guards
         self._is_corrupt = self._is_full = False  # the alarms
         self._refresh_guards()
@@ -130,6 +134,7 @@ class Applier:
         self._term = snapshot.term
         self.auth.recover()
         self._refresh_guards()
+        self.on_restored()
 
     @property
     def consistent_index(self) -> int:
@@ -153,6 +158,8 @@ class Applier:
         if self._unfinished is not None:
             return self._resume(self._unfinished, entry)
         index = entry.index
+        if index <= self.rebuild_index and not self._store.compact_step():
+            return None
         self._term = entry.term
         is_new = index > self._consistent_index
         proposal = entry.request
@@ -287,6 +294,8 @@ class Applier:
             return self._apply_alarm(request)
         if kind == kinds.RANGE:
             return self._store.range(request)
+        if kind == kinds.AUTHENTICATE and index <= self.rebuild_index:
+            return Answer(self._store.current_revision, b"")
         if kinds.AUTH_ENABLE <= kind <= kinds.AUTH_ROLE_REVOKE_PERMISSION:
             body = self.auth.apply(kind, request, auth_info, index)
             self._refresh_guards()

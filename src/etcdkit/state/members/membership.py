@@ -71,6 +71,7 @@ class ClusterMembership:
         self.downgrade_target = ""  # like "3.4.0" while a downgrade to it is allowed
         self.on_version = on_version or _ignore_version
         self.on_downgrade = on_downgrade or _ignore_downgrade
+        self.past_learners: dict[int, bool] = {}  # whether each was accepted, by the limit of its time
         self._learners_max = learners_max
         self._v2store = v2store
         self._backend = backend
@@ -165,7 +166,9 @@ class ClusterMembership:
         self._check_urls_are_free(newcomer, but_for=None)
         if newcomer.is_learner:
             learners = sum(member.is_learner for member in self._members.values())
-            if learners >= self._learners_max:
+            was_accepted = self.past_learners.get(newcomer.id)
+            # The store of an old etcd may lack members, but it allowed only one learner.
+            if not was_accepted and (learners >= self._learners_max or (learners and was_accepted is not None)):
                 raise TooManyLearners
 
     def _check_urls_are_free(self, wanted: Member, *, but_for: int | None) -> None:
@@ -290,8 +293,7 @@ class ClusterMembership:
         self._removed.clear()
         for member in read_members(self._v2store):
             self._members[member.id] = member
-        for path in self._v2store.list_children(REMOVED_PREFIX):
-            self._removed.add(int(path.rsplit("/", 1)[1], 16))
+        self._removed.update(read_removed_ids(self._v2store))
         self.version = self._v2store.find_value(VERSION_PATH) or ""
         if self._members and not self.version and self.behavior.keeps_restored_version:
             self.version = read_cluster_version(self._backend)
@@ -312,6 +314,10 @@ class ClusterMembership:
 
 def read_members(v2store: V2Store) -> list[Member]:
     return [_read_member(v2store, path) for path in v2store.list_children(MEMBERS_PREFIX)]
+
+
+def read_removed_ids(v2store: V2Store) -> list[int]:
+    return [int(path.rsplit("/", 1)[1], 16) for path in v2store.list_children(REMOVED_PREFIX)]
 
 
 def _read_member(v2store: V2Store, path: str) -> Member:

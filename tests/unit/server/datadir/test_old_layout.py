@@ -17,7 +17,6 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import silent_logger
 from etcdkit.cli.etcdutl.command.hashkv import hash_file
 from etcdkit.cli.etcdutl.served_keys import open_keys
-from etcdkit.embed.self_repair.files import find_rebuild_index
 from etcdkit.server.datadir.act import prepare_store
 from etcdkit.server.datadir.decide import Action, decide
 from etcdkit.server.datadir.inspect import inspect, open_reader
@@ -270,10 +269,10 @@ def test_a_leftover_bbolt_file_is_kept_unless_it_is_newer_than_the_store(old, tm
 
 def test_an_earlier_store_is_not_rebuilt_from_a_log_that_may_lack_its_first_keys(old):
     """If only `db` was restored, earlier releases left no sign of that but a snapshot."""
-    assert find_rebuild_index(inspect(old)) is None
+    assert inspect(old, damage="corrupt").repair.rebuild_index is None
     prepare_store(plan_start(old), silent_logger())
-    facts = inspect(old)
-    assert facts.log.snapshot.index and find_rebuild_index(facts) is None
+    facts = inspect(old, damage="corrupt")
+    assert facts.log.snapshot.index and facts.repair.rebuild_index is None
 
 
 def test_a_replaced_store_on_a_mount_point_is_refused_with_advice(

@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdkit.admin.errors import file_errors
 from etcdkit.cli.common.exits import BAD_ARGS, Exit
+from etcdkit.cli.common.output import print_error
 from etcdkit.cli.etcdutl.session import OfflineSession
 from etcdkit.server.repair.export_data_dir import export_data_dir
 
@@ -28,5 +29,7 @@ def run(session: OfflineSession) -> None:
     with file_errors(target):
         exported = export_data_dir(session.data_dir(), Path(target))
     print(DONE.format(source=source, target=target, version=exported.needed.name))
+    for guard in exported.guards:
+        print_error(f"Warning: {guard}. Upstream etcd does not check that: replace this member instead.\n")
     if exported.needed != exported.of_cluster:
         print(NOT_READY.format(source=source, version=exported.of_cluster.name))

@@ -1,26 +1,37 @@
 """etcdutl inspect DIR: what a stopped member's data directory holds, and what a start would do. It changes nothing.
 
-The exit status is 0 even if a start would be refused: that is a result.
+The exit status is 0 even if a start would be refused: that is a result. It asks no peer, and does not know the flags.
 """
 
 from __future__ import annotations
 
 import json
 import os
+from typing import Final
 
 from etcdkit.admin.errors import file_errors
 from etcdkit.base.ids import format_id
 from etcdkit.base.key_text import safe_text
 from etcdkit.cli.common.printer.choice import check_format
 from etcdkit.cli.etcdutl.session import OfflineSession
-from etcdkit.server.datadir.decide import Action, Plan, decide
+from etcdkit.server.datadir.decide import Action, decide
 from etcdkit.server.datadir.facts import DatabaseFacts, Facts
 from etcdkit.server.datadir.inspect import inspect
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.datadir.refusal import StartRefusal
+from etcdkit.server.datadir.repairs import Repair, RepairStep, can_rebuild, describe_guards
 from etcdkit.storage.schema import buckets, records
 
 Fields = dict[str, object]
+
+_STEPS: Final = {
+    RepairStep.MOVE_ASIDE: "move the files aside, and join with a new member ID",
+    RepairStep.DROP_SEGMENTS: "set aside the WAL segments that are not needed",
+    RepairStep.REPLACE: "take a new member ID, if it runs with --auto-join",
+    RepairStep.REBUILD: "rebuild the store from the WAL",
+    RepairStep.WAIT_FOR_DONOR: "ask its peers for a snapshot",
+    RepairStep.WAIT_FOR_VOTERS: "wait until all other voters have caught up",
+}
 
 
 def run(session: OfflineSession) -> None:
@@ -29,7 +40,9 @@ def run(session: OfflineSession) -> None:
     with file_errors(path, "open"):
         os.listdir(path)
     facts = inspect(DataDir.from_flags(path, session.flags.string("wal-dir")), verify=True)
-    report = {"log": _describe_log(facts), "store": _describe_store(facts.database), "start": _describe(decide(facts))}
+    report = {"log": _describe_log(facts), "store": _describe_store(facts.database), "start": _describe(facts)}
+    if guards := describe_guards(facts):
+        report["start"]["guards"] = "; ".join(guards)
     if session.format == "json":
         print(json.dumps(report))
         return
@@ -78,9 +91,16 @@ def _describe_store(store: DatabaseFacts) -> Fields:
     return fields
 
 
-def _describe(outcome: Plan | StartRefusal) -> Fields:
+def _describe(facts: Facts) -> Fields:
+    outcome = decide(facts)
     if isinstance(outcome, StartRefusal):
-        return {"action": "refuse", "reason": outcome.reason, "details": str(outcome)}
+        obstacle = {"repair_obstacle": outcome.obstacle} if outcome.obstacle else {}
+        return {"action": "refuse", "reason": outcome.reason, "details": str(outcome), **obstacle}
+    if isinstance(outcome, Repair):
+        details = f"{outcome.cause}. Start the member: it will {_STEPS[outcome.step]}"
+        if outcome.step == RepairStep.WAIT_FOR_DONOR and can_rebuild(facts):
+            details += f", or else {_STEPS[RepairStep.REBUILD]}"
+        return {"action": "repair", "reason": outcome.reason, "step": outcome.step, "details": details}
     first = "create an empty store" if outcome.action == Action.CREATE else f"{outcome.action} {outcome.source.path}"
     count = len(outcome.entries_after(outcome.applied_index))
     then = f"replay {count} entries of the log" if outcome.facts.log.is_intact else "bootstrap or join a cluster"

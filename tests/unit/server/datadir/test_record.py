@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.embed.self_repair.record import DAY_SECONDS, RecordFile, RepairRecord
+from etcdkit.server.datadir.record import DAY_SECONDS, RecordFile, RepairRecord
 
 NOW = 10**9
 
@@ -40,7 +40,7 @@ def test_allowing_more_repairs_keeps_the_guards(tmp_path):
 
     file.count_repair(NOW)
 
-    assert file.load() == RepairRecord(lost_id=7, differs=True, is_unchecked=True, repairs_total=4, repair_times=[NOW])
+    assert file.load() == RepairRecord(lost_id=7, differs=True, is_unchecked=True, repairs_total=4, repair_times=(NOW,))
     assert not file.allow_mark.exists() and not file.accept_mark.exists()
 
 

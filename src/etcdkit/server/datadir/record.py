@@ -11,7 +11,9 @@ Unknown fields are kept. The version rises only if a known detail changes its me
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass, field, replace
+import shlex
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,7 +26,8 @@ VERSION: Final = 1
 # A disk that needs more is failing, and each repair costs a peer a copy of its store.
 DAILY_REPAIRS_MAX: Final = 3
 DAY_SECONDS: Final = 24 * 3600
-_DETAILS: Final = ("lost_index", "origin_id")
+_DETAILS: Final = ("lost_index", "origin_id", "donor_id", "is_rebuilding", "member_ids", "members_index")
+_LISTS: Final = ("repair_times", "member_ids")
 # Release 0.5.0 does not write it. So guards without it were changed after a rollback, and the details are out of date.
 _ENDING: Final = b"\n"
 
@@ -38,9 +41,13 @@ class RepairRecord:
     applied_index: int = 0  # of that store
     is_unchecked: bool = False  # no witness has confirmed the repaired store yet
     origin_id: int = 0  # of that store: the donor, or this member after a rebuild; 0 if that is unknown
+    donor_id: int = 0  # of the snapshot that is to replace that store; 0 if that is unknown
     differs: bool = False  # the witnesses contradict it, and it must not serve again
+    is_rebuilding: bool = False  # the store is being made from the log
+    member_ids: tuple[int, ...] = ()  # for that: all that the cluster has ever accepted
+    members_index: int = 0  # up to this entry
     repairs_total: int = 0
-    repair_times: list[int] = field(default_factory=list)  # Unix seconds of the last DAILY_REPAIRS_MAX repairs
+    repair_times: tuple[int, ...] = ()  # Unix seconds of the last DAILY_REPAIRS_MAX repairs
 
     def may_repair(self, now: float) -> bool:
         # Both directions count, because the clock may have been set back.
@@ -70,11 +77,11 @@ class RecordFile:
         self.details_path = member_path / "self-repair-details.json"
         self.accept_mark = member_path / "accept-store"
         self.allow_mark = member_path / "allow-repairs"
+        self.accept_command = shlex.join(["touch", str(self.accept_mark)])
 
     def load(self) -> RepairRecord:
         guards, details = self._read()
-        known = {name: guards[name] for name in _GUARDS if name in guards}
-        return RepairRecord(**known, **{name: details[name] for name in _DETAILS if name in details})
+        return RepairRecord(**_take_fields(guards, _GUARDS), **_take_fields(details, _DETAILS))
 
     def save(self, record: RepairRecord) -> None:
         if record == self.load():
@@ -92,14 +99,24 @@ class RecordFile:
     def update(self, **changes: Any) -> None:
         self.save(replace(self.load(), **changes))
 
-    def count_repair(self, now: float, **changes: Any) -> None:
-        old = self.load()
-        earlier = [] if self.allow_mark.exists() else old.repair_times
+    def count_repair(self, now: float, record: RepairRecord | None = None, **changes: Any) -> None:
+        """Save `record`, or else the present one, with these changes and one more repair."""
+        old = record or self.load()
+        earlier = () if self.allow_mark.exists() else old.repair_times
         with storage_errors(f"cannot write to {self.path.parent}"):
             self.accept_mark.unlink(missing_ok=True)  # it was meant for the files before this repair
-            times = [*earlier, int(now)][-DAILY_REPAIRS_MAX:]
-            self.update(repairs_total=old.repairs_total + 1, repair_times=times, **changes)
+            times = (*earlier, int(now))[-DAILY_REPAIRS_MAX:]
+            self.save(replace(old, repairs_total=old.repairs_total + 1, repair_times=times, **changes))
             self.allow_mark.unlink(missing_ok=True)
+
+    def find_limit(self, record: RepairRecord, now: float) -> str:
+        """Return why no further repair is allowed; nothing if one is."""
+        if record.may_repair(now) or self.allow_mark.exists():
+            return ""
+        return (
+            f"this member was repaired {DAILY_REPAIRS_MAX} times in the last 24 hours. Check its disk; "
+            f"to allow more repairs, run `touch {shlex.quote(str(self.allow_mark))}`"
+        )
 
     def _read(self) -> tuple[dict[str, Any], dict[str, Any]]:
         try:
@@ -117,18 +134,26 @@ class RecordFile:
     def _read_details(self) -> dict[str, Any]:
         try:
             details = {**json.loads(self.details_path.read_bytes())}
+            _take_fields(details, _DETAILS)
         except (OSError, ValueError, TypeError):
             return {}
-        if details.get("version") == VERSION and all(isinstance(details.get(name, 0), int) for name in _DETAILS):
-            return details
-        return {}
+        return details if details.get("version") == VERSION else {}
 
 
 def _parse_guards(content: bytes) -> dict[str, Any]:
     guards = {**json.loads(content)}
     if guards.keys() - _GUARDS and _GUARDS - guards.keys():
         raise ValueError("one field is unknown and another is missing, so a name may be corrupt")
-    numbers = [guards.get(name, 0) for name in _GUARDS - {"repair_times"}]
-    if not all(isinstance(value, int) for value in (*numbers, *guards.get("repair_times", ()))):
-        raise ValueError("a value is not a number")
+    _take_fields(guards, _GUARDS)
     return guards
+
+
+def _take_fields(content: dict[str, Any], names: Iterable[str]) -> dict[str, Any]:
+    """Raise ValueError or TypeError."""
+    found = {}
+    for name in content.keys() & names:
+        numbers = tuple(content[name]) if name in _LISTS else (content[name],)
+        if not all(isinstance(number, int) for number in numbers):
+            raise ValueError("a value is not a number")
+        found[name] = numbers if name in _LISTS else content[name]
+    return found
