@@ -134,20 +134,28 @@ def open_sockets():
     return found
 
 
+def has_no_new_sockets(before):
+    if not open_sockets() <= before:
+        gc.collect()
+    return open_sockets() <= before
+
+
 def has_no_keys(judge):
     return [judge.count(prefix) for prefix in ("held/", "queue/taken/", "busy/")] == [0, 0, 1]
 
 
 def run_with_signal(operation, client, point, handler):
-    """Call `handler` at the nth point where Python runs signal handlers. Return the module of each point."""
-    modules = []
+    """Call `handler` when a point is first reached. Return the points where Python can run signal handlers."""
+    points = set()
 
     def profile(frame, event, _):
-        if event in ("call", "c_return") and frame.f_globals["__name__"].startswith("etcdkit."):
-            if frame.f_code.co_name != "<genexpr>":
-                modules.append(frame.f_globals["__name__"])
-                if len(modules) - 1 == point and not is_in_finalizer(frame):
-                    print("signal at", frame, event)
+        module = frame.f_globals["__name__"]
+        if event in ("call", "c_return") and module.startswith("etcdkit.") and frame.f_code.co_name != "<genexpr>":
+            here = module, frame.f_lineno, event, frame.f_back.f_code.co_name
+            if here not in points and not is_in_finalizer(frame):
+                points.add(here)
+                if here == point:
+                    print("signal at", here)
                     handler(client)
 
     async def scenario():
@@ -159,7 +167,7 @@ def run_with_signal(operation, client, point, handler):
             scenario().send(None)  # with Client, nothing in it waits for a loop
         finally:
             sys.setprofile(None)
-    return modules
+    return sorted(points)
 
 
 def interrupt(client):
@@ -186,17 +194,18 @@ def test_a_signal_at_any_point(server, judge, name, handler, tmp_path, monkeypat
     threads, sockets = set(threading.enumerate()), open_sockets()
     for _ in range(2):  # the first run also imports modules
         with connect(Client, server) as client:
-            modules = run_with_signal(OPERATIONS[name], client, None, None)
+            points = run_with_signal(OPERATIONS[name], client, None, None)
     # Most points are in the transport, but the recipes have more to lose.
-    weights = [5 if ".sync." in module else 1 for module in modules]
-    for point in Random(name + handler.__name__).choices(range(len(modules)), weights, k=POINTS):
+    random = Random(name + handler.__name__)
+    points.sort(key=lambda point: random.expovariate(10 if ".sync." in point[0] else 1))
+    for point in points[:POINTS]:
         with connect(Client, server) as client:
             with suppress(() if handler in (interrupt, call) else EtcdError):
                 run_with_signal(OPERATIONS[name], client, point, handler)
-            wait_until(lambda: set(threading.enumerate()) <= threads, "all threads have ended")
+            wait_until(lambda: set(threading.enumerate()) <= threads, "all threads have ended", pause_seconds=0.002)
             wait_until(lambda: has_no_keys(judge), "no key is left")
             call(client)
-        wait_until(lambda: open_sockets() <= sockets or gc.collect() < 0, "all sockets are closed")
+        wait_until(lambda: has_no_new_sockets(sockets), "all sockets are closed")
 
 
 class Steps:

@@ -31,10 +31,11 @@ VERIFY_SECONDS_MIN: Final = 1.0
 class AsyncWatchStream(ABC):
     """A read may be short, or cancelled: the next one goes on at the same step."""
 
+    _stream: ClientStream | None = None  # `__del__` reads it, even after an interrupted constructor
+
     def __init__(self, client: AsyncCaller, request: rpc.WatchCreateRequest) -> None:
         self._client = client
         self._pid = os.getpid()
-        self._stream: ClientStream | None = None
         self._check: ClientCall | None = None  # the last health check
         self.state = WatchState(request, len(client.endpoints), can_log_in=client.has_user)
 

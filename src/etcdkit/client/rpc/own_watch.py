@@ -56,7 +56,8 @@ class OwnWatcher(Watcher):
             self._disconnect()
 
     def __del__(self) -> None:
-        self._client.close()  # which sends nothing, so a forked process may do it, too
+        if hasattr(self, "_client"):  # the constructor may have been interrupted
+            self._client.close()  # which sends nothing, so a forked process may do it, too
 
     def _open(self, deadline: float | None, *, is_start: bool) -> BlockingStream:
         is_short = deadline is not None and deadline < monotonic() + DIAL_SECONDS_DEFAULT

@@ -32,10 +32,11 @@ VERIFY_SECONDS_MIN: Final = 1.0
 class WatchStream(ABC):
     """A read may be short, or cancelled: the next one goes on at the same step."""
 
+    _stream: BlockingStream | None = None  # `__del__` reads it, even after an interrupted constructor
+
     def __init__(self, client: Caller, request: rpc.WatchCreateRequest) -> None:
         self._client = client
         self._pid = os.getpid()
-        self._stream: BlockingStream | None = None
         self._check: BlockingCall | None = None  # the last health check
         self.state = WatchState(request, len(client.endpoints), can_log_in=client.has_user)
 

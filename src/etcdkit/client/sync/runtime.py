@@ -60,7 +60,8 @@ class _Clients:
             client.interrupt()
 
     def __del__(self) -> None:
-        self._close_all()  # which sends nothing, so a forked process may do it, too
+        if hasattr(self, "by_endpoints"):  # the constructor may have been interrupted
+            self._close_all()  # which sends nothing, so a forked process may do it, too
 
     def _close_all(self) -> None:
         for client in list(self.by_endpoints.values()):
