@@ -148,6 +148,7 @@ attacks: dev          ## hostile clients against a cluster, SECONDS each (defaul
 bench: dev            ## etcdkit and upstream in turn, a table of ratios: about an hour; ARGS="--only put" for less
 	@tools/clients.sh quick >/dev/null
 	@! command -v go >/dev/null || tools/build_etcd.sh 3.7.4
+	@! command -v go >/dev/null || tools/build_benchmark.sh
 	.venv/bin/python -m benchmarks $(ARGS)
 
 v2-compare: dev       ## the v2 API of etcdkit and upstream 3.4.23: the same 2,000 random requests, for each of ten seeds
