@@ -287,7 +287,7 @@ def test_a_write_whose_client_has_gone(tmp_path, is_stopped):
         passwords, may_go_on = member.etcd.server.passwords, asyncio.Event()
         real_hash, waiting = passwords.hash, []
 
-        async def held_hash(password):
+        async def held_hash(password, caller=None):
             waiting.append(password)
             await may_go_on.wait()
             return await real_hash(password)

@@ -111,7 +111,7 @@ def test_a_hash_that_takes_long_stops_nobody_and_a_changed_user_is_looked_at_aga
             passwords, began = world.server.passwords, asyncio.Event()
             compare, change = passwords.matches, pb.AuthUserChangePasswordRequest(name=b"u", password=b"new")
 
-            async def compare_late(password: bytes, known: bytes) -> bool:
+            async def compare_late(password: bytes, known: bytes, caller: object) -> bool:
                 result = await compare(password, known)
                 if not began.is_set():
                     began.set()
