@@ -7,6 +7,7 @@ last one. The budget counts leaves, not records: a hundred deletions may change 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Generator
 from itertools import islice
 
@@ -25,6 +26,7 @@ class DeletionBudget:
         self._layers = layers
         self._committer = committer
         self._leaves_left = 0
+        self._free_pages = sys.maxsize  # when the last budget began
         self._transaction = 0  # LMDB's number of the commit that has the last admitted deletions
 
     def admit(self, reader: BackendReader, keys: list[bytes], quota_bytes: int) -> int:
@@ -64,12 +66,15 @@ class DeletionBudget:
     def _renew(self, reader: BackendReader) -> None:
         version = reader.version
         page_bytes, file_bytes = version.pages.page_bytes, version.file_bytes()
-        # An older reader may keep all free pages from being reused.
+        free_pages = max(0, file_bytes - version.used_bytes(reader.txn)) // page_bytes
+        # What the last commit has freed cannot be reused yet, and an older reader may pin all free pages.
         is_pinned = version.oldest_reader() < reader.txn.id()
+        reusable_pages = 0 if is_pinned else min(free_pages, self._free_pages)
+        self._free_pages = free_pages
         self._leaves_left = compaction_leaves_max(
             version.path.parent,
             page_bytes=page_bytes,
             file_pages=file_bytes // page_bytes,
-            free_pages=0 if is_pinned else max(0, file_bytes - version.used_bytes(reader.txn)) // page_bytes,
+            free_pages=reusable_pages,
             new_pages=(self._layers.size_bytes() - file_bytes) // page_bytes,
         )

@@ -64,6 +64,19 @@ def test_an_aged_store_shrinks_as_estimated_and_never_grows(tmp_path, sizes, old
     run(scenario())
 
 
+def test_pages_that_the_last_commit_freed_do_not_raise_the_budget(tmp_path):
+    async def scenario():
+        async with open_member(tmp_path) as member:
+            await member.elect()
+            age(member, size_bytes=30 * MIB, sizes=(MIB // 2, MIB // 2), old_share=1)
+            age(member, size_bytes=36 * MIB)
+            filled = member.backend.size_bytes()
+            await compact(member)
+            assert member.backend.size_bytes() - filled <= 2 * MIB
+
+    run(scenario())
+
+
 def test_the_estimate_pins_no_pages_and_holds_under_writes(tmp_path):
     async def scenario():
         async with aged_member(tmp_path) as member:
