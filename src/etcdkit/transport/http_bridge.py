@@ -86,7 +86,7 @@ class HttpBridge:
         try:
             scope = exchange.scope()
             if self._budget is not None:
-                scope["state"][STATE_KEY] = HttpFlow(
+                exchange.flow = scope["state"][STATE_KEY] = HttpFlow(
                     self._budget,
                     call.peer,
                     body_bytes_max=self._body_bytes_max,
@@ -99,6 +99,8 @@ class HttpBridge:
             self._loop.call_exception_handler({"message": "an HTTP application failed", "exception": error})
         else:
             exchange.end()
+        finally:
+            exchange.flow = None  # a reference cycle would wait for the garbage collector, which runs rarely
 
 
 class _Exchange:
@@ -114,6 +116,7 @@ class _Exchange:
         self._has_ended = self._is_lost = self._is_started = self._is_finished = False
         self._changed = asyncio.Event()
         self._drained = asyncio.Event()
+        self.flow: HttpFlow | None = None
         self.task: asyncio.Task[None] | None = None
 
     def scope(self) -> Event:
@@ -228,6 +231,7 @@ class _Exchange:
 
     def _start(self, status: bytes, fields: list[tuple[bytes, bytes]]) -> None:
         self._is_started = True
+        self._call.may_stall = self.flow is not None and self.flow.may_stall
         self._call.start_plain(status, [*fields, (b"date", http_date())])
 
 

@@ -47,7 +47,7 @@ from etcdkit.base.errors import (
     EtcdError,
 )
 from etcdkit.base.tasks import run_in_turns
-from etcdkit.pb.rpc_table import RPC_BY_NAME
+from etcdkit.pb.rpc_table import RPC_BY_NAME, RPC_BY_PATH
 from etcdkit.state.mvcc.answer import size_of
 from etcdkit.transport.grpc.refusals import too_large
 
@@ -96,7 +96,9 @@ class JsonGateway:
             await self._refuse_route(exchange, 405, EtcdError("Method Not Allowed", UNIMPLEMENTED))
         else:
             origin = HttpOrigin(exchange.headers, exchange.peer, common_name)
-            origin.accounts = None if exchange.flow is None else exchange.flow.accounts
+            if exchange.flow is not None:
+                origin.accounts = exchange.flow.accounts
+                exchange.flow.may_stall = RPC_BY_PATH[rpc.path].may_stall
             try:
                 await self._call(exchange, rpc, origin, origin.timeout_seconds())
             except EtcdError as error:

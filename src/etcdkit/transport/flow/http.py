@@ -38,6 +38,7 @@ class HttpFlow:
         """`find_send_position` returns a number that changes while the client reads, or None if nothing is unsent."""
         self.peer = peer
         self.accounts = budget.open_accounts(peer)
+        self.may_stall = False  # the application limits this response's unsent data and its age
         self._connections = budget.stalls.connections
         self._body_bytes_max = body_bytes_max
         self._find_send_position = find_send_position
@@ -75,6 +76,7 @@ class HttpFlow:
             self._events += 1
             await send(message)
 
+        self.may_stall = False
         self._running += 1
         self._update_registration()
         try:
@@ -91,7 +93,7 @@ class HttpFlow:
             self._buffered.release()
             self._buffered = None
         account = self.accounts.for_response(size)
-        if size and account.pool.maybe_shed(account, size):
+        if size and not self.may_stall and account.pool.maybe_shed(account, size):
             self.shed()
         elif size:
             self._buffered = account.take(size)
@@ -106,7 +108,7 @@ class HttpFlow:
     def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
         accounts = self.accounts
         waiting = [accounts.uploads] if self._is_receiving else []
-        if self._find_send_position() is not None:
+        if self._find_send_position() is not None and not self.may_stall:
             waiting += [accounts.responses, accounts.lists, accounts.streams]
         return [(self, account.used_bytes) for account in waiting if account.pool is pool and account.used_bytes]
 

@@ -130,6 +130,7 @@ cdef class Stream:
     cdef readonly bint unprocessed         # of a client's closed call: the server cannot have processed it
     cdef bint gone                         # nghttp2 has closed the stream
     cdef bint slot                         # counted in session.running
+    cdef public bint may_stall             # as `Method.may_stall`, for a request that is not gRPC
     cdef bint is_shed                      # reset to free memory, which is not the peer's fault
     cdef bint close_told, close_owed
     cdef readonly uint32_t error

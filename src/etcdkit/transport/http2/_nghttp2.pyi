@@ -107,6 +107,7 @@ class Endpoint:
 
 class Stream:
     user: object
+    may_stall: bool
     def __init__(self) -> None: ...
     @property
     def id(self) -> int: ...

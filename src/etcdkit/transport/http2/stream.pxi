@@ -2,14 +2,18 @@
 # Longer than 500 lines because Cython wants all methods of a class in one place.
 
 
-@cython.freelist(512)
 cdef class Stream:
     """One HTTP/2 stream: a `Call` for the server's handlers, the handle of a running call for a client."""
 
     def __dealloc__(self):
         Py_XDECREF(self.partial)
-        # If a handler dropped a cancelled call without answering it, the call ends here.
-        if self.session is not None and self.session.calls is not None:
+
+    def __del__(self):
+        """If a handler dropped a cancelled call without answering it, the call ends here.
+
+        Not in `__dealloc__`: by then, the garbage collector may have cleared the claim.
+        """
+        if self.slot:
             self.release_slot()
             self.settle()
 
@@ -291,7 +295,9 @@ cdef class Stream:
 
     cdef size_t count_held(self, pool):
         """Return the bytes of `pool` that are freed only if the client goes on."""
-        if self.has_window and self.claim.account.pool is pool:
+        if self.may_stall:
+            return 0
+        if self.has_window and self.claim is not None and self.claim.account.pool is pool:
             return self.claim.size
         return self.queued_bytes if self.output.account is not None and self.output.account.pool is pool else 0
 
