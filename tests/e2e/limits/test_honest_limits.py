@@ -33,7 +33,7 @@ OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0), ("grpc.max
 def cluster(tmp_path_factory):
     """Two members: while one is paused, all writes and linearizable reads wait."""
     folder, binaries = tmp_path_factory.mktemp("limits"), [ours_binary("etcd")] * 2
-    flags = ["--election-timeout=10000"]
+    flags = ["--election-timeout=10000", f"--memory-budget-bytes={128 * MIB}"]  # as in a container of 512 MiB
     with start_reference_cluster(folder, 2, binaries=binaries, tls=True, flags=flags) as cluster:
         yield cluster
 

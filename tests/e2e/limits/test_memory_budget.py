@@ -117,7 +117,7 @@ def test_unread_v2_responses_are_counted(member):
         wait_until(lambda: read_metric(member, "used_bytes") > MIB, "the charge")
 
 
-def test_a_paused_backup_outlasts_stalled_watches(member):
+def test_a_paused_backup_outlasts_stalled_watches_and_reads(member):
     watch = post(b"/v3/watch", b'{"create_request":{"key":"aw==","range_end":"bA==","start_revision":1}}')
     ended = read_metric(member, STALLED)
     with connect(member) as backup, ExitStack() as stack:
@@ -128,6 +128,12 @@ def test_a_paused_backup_outlasts_stalled_watches(member):
         wait_until(lambda: read_metric(member, 'used_bytes{kind="streams"}') > MIB, "full streams")
         stack.enter_context(hang(member, watch))
         wait_until(lambda: read_metric(member, STALLED) > ended, "the end of a stalled watch")
+        for number in range(5):
+            get = pb.RangeRequest(key=b"k%d" % number).SerializeToString()
+            stack.enter_context(hang(member, GRPC_START + wire.data(1, wire.message(get))))
+        waiting = 'waiting_calls{kind="responses"}'
+        wait_until(lambda: read_metric(member, waiting) >= 3, "waiting reads")
+        wait_until(lambda: read_metric(member, waiting) < 3, "the end of stalled reads")
 
         assert "result" in json.loads(response.read().splitlines()[-1])
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcdkit.transport.http2._nghttp2 import UnaryMethod
 from tests.patience import until
 from tests.unit.api.v3.fake_call import FakeCall
+from tests.unit.transport.flow.by_hand import ByHand
 
 
 class ProxiedCall(FakeCall):
@@ -12,6 +13,7 @@ class ProxiedCall(FakeCall):
 
     def __init__(self, path: bytes, message: bytes = b"", *, token: bytes = b"") -> None:
         super().__init__(metadata={b"token": token} if token else {})
+        self.accounts = ByHand().budget.common
         self.path = path
         self.message = message
         self.answer: bytes | None = None

@@ -17,10 +17,12 @@ from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.kv import KvProxy
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
+from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.http2._nghttp2 import UnaryMethod
 from tests.patience import until
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
 from tests.unit.proxy.grpc.scripted_member import ScriptedMember, open_members, scripted_member
+from tests.unit.transport.flow.by_hand import MIB, in_use
 
 Ask = Callable[[bytes, Message], Coroutine[None, None, bytes]]
 READ = build.range_request(b"a", serializable=True)
@@ -45,6 +47,24 @@ def play(scenario: Callable[[ScriptedMember, Ask], Coroutine[None, None, None]],
             await scenario(member, ask_proxy)
 
     asyncio.run(run())
+
+
+def test_lists_of_unknown_size_are_forwarded_a_few_at_a_time() -> None:
+    async def scenario() -> None:
+        async with scripted_member() as member, open_members(member.address) as (members, tasks):
+            forwarding, budget = Forwarding(members, tasks), Budget(128 * MIB, asyncio.get_running_loop().call_soon)
+            method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
+            request, waits = build.range_request(b"a", prefix=True).SerializeToString(), []
+            for _ in range(2):
+                calls = [ProxiedCall(KV_RANGE.path, request) for _ in range(200)]
+                for call in calls:
+                    call.accounts = budget.common
+                await asyncio.gather(*[ask(method, call) for call in calls])
+                waits.append(sum(pool.waited_total for pool in budget.pools))
+
+            assert waits == [198, 198] and not in_use(budget)
+
+    asyncio.run(scenario())
 
 
 def test_only_a_serializable_read_is_answered_from_the_cache() -> None:
