@@ -218,7 +218,7 @@ class Server:
             on_removed=lambda: self.end(MemberRemoved()),
             log=self.log,
         )
-        self.schedule = TaskSchedule(self.backend)
+        self.schedule = TaskSchedule(self.backend, self.settings.budget_bytes)
         self.snapshots = Snapshots(
             environment,
             self.settings,

@@ -143,12 +143,12 @@ def test_responses_that_cannot_wait_are_bounded_over_all_connections():
 
     for call in handled:
         call.respond(bytes(MIB))
-    assert first.budget.responses.used_bytes == 21 * MIB  # with the third connection's fair share
+    assert first.budget.responses.used_bytes == 44 * MIB  # the pool, its overdraft, and two responses
 
     for pair in pairs:
         pair.server.resume_writing()
         pair.exchange()
-    assert [call.error for call in calls] == [0] * 21 + [INTERNAL_ERROR] * 79
+    assert [call.error for call in calls] == [0] * 44 + [INTERNAL_ERROR] * 56
     assert all(pair.server.alive for pair in pairs) and not in_use(first.budget)
 
 

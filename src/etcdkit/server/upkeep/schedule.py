@@ -11,18 +11,24 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
+from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
 
 MAP_POLL_SECONDS: Final = 0.02
+# Each snapshot has a child process. With a small budget, fewer run for clients. One paused backup must not stop all.
+CHILD_BYTES: Final = 32 << 20
+CLIENT_SNAPSHOTS_MIN: Final = 2
 
 
 class TaskSchedule:
     """A task runs inside `async with schedule.admit(task)`."""
 
-    def __init__(self, backend: ServerBackend) -> None:
+    def __init__(self, backend: ServerBackend, budget_bytes: int = BUDGET_BYTES_WITHOUT_LIMIT) -> None:
         self._backend = backend
         self._slots = {task: asyncio.Semaphore(AT_ONCE_MAX[task]) for task in Task}
+        snapshots = min(max(budget_bytes // CHILD_BYTES, CLIENT_SNAPSHOTS_MIN), AT_ONCE_MAX[Task.CLIENT_SNAPSHOT])
+        self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(snapshots)
         self._exclusive = asyncio.Lock()
         self._counts: Counter[Task] = Counter()
 

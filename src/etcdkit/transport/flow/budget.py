@@ -24,6 +24,9 @@ from etcdkit.transport.flow.stalls import Stalls
 MINIMUM_BYTES: Final = 32 * 1024
 # More writes in flight add only latency. These are at most 4,096 entries.
 PROPOSAL_BYTES_MAX: Final = 8 << 20
+# The response to a write cannot wait. Kubernetes' API server has up to 200 writes in flight, and each one that meets a
+# conflict returns a value of up to 1.5 MiB. These must pass from a budget of 128 MiB on.
+CONFLICT_BYTES: Final = 320 << 20
 
 
 class Budget:
@@ -39,6 +42,7 @@ class Budget:
         self.uploads: Final = make_pool("uploads", 3 * part, MINIMUM_BYTES)
         self.proposals: Final = make_pool("proposals", min(part, PROPOSAL_BYTES_MAX), 0)
         self.responses: Final = make_pool("responses", 2 * part, MINIMUM_BYTES)
+        self.responses.overdraft_bytes = max(total_bytes, min(5 * total_bytes // 2, CONFLICT_BYTES))
         self.lists: Final = make_pool("lists", 6 * part, MINIMUM_BYTES)
         self.streams: Final = make_pool("streams", 2 * part, MINIMUM_BYTES)
         self.pools: Final = [self.calls, self.uploads, self.proposals, self.responses, self.lists, self.streams]

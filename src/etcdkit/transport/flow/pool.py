@@ -48,7 +48,7 @@ class Pool:
         self.waiting_bytes = 0
         self.waited_total = 0
         self.shed_total = 0
-        self._overdraft_bytes = overdraft_bytes
+        self.overdraft_bytes = overdraft_bytes
         self._call_soon = call_soon
         # Invariant: no queue is empty.
         self._queues: OrderedDict[tuple[Account, int], OrderedDict[Claim, None]] = OrderedDict()
@@ -67,7 +67,7 @@ class Pool:
     @property
     def is_exhausted(self) -> bool:
         """Whether bytes that could not wait have used up the overdraft. One message may have any size."""
-        return self.used_bytes - self._largest_message_bytes > self.limit_bytes + self._overdraft_bytes
+        return self.used_bytes - self._largest_message_bytes > self.limit_bytes + self.overdraft_bytes
 
     def allows(self, account: Account, size: int) -> bool:
         """Return whether one of the rules 1 to 3 holds."""

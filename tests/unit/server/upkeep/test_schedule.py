@@ -37,6 +37,24 @@ def test_only_these_pairs_wait_for_each_other():
     assert not any(map(schedule.has, Task))
 
 
+@pytest.mark.parametrize(("budget_mib", "at_once"), [(16, 2), (64, 2), (96, 3), (128, 4), (1024, 4)])
+def test_a_small_budget_allows_fewer_snapshots_for_clients(budget_mib, at_once):
+    schedule, running = TaskSchedule(None, budget_mib << 20), []
+
+    async def send():
+        async with schedule.admit(Task.CLIENT_SNAPSHOT):
+            running.append(None)
+            count = len(running)
+            await asyncio.sleep(0)
+            running.pop()
+            return count
+
+    async def scenario():
+        assert max(await asyncio.gather(*[send() for _ in range(8)])) == at_once
+
+    run(scenario())
+
+
 @pytest.mark.parametrize("last_signal", [signal.SIGCONT, signal.SIGKILL])
 def test_a_compaction_deletes_nothing_until_a_defragmentation_has_ended(tmp_path, last_signal):
     async def scenario():
