@@ -60,6 +60,7 @@ REQUESTS: Final = (
 BANNER_ONLY_REAL: Final = {"go-version", "go-os", "go-arch"}
 BANNER_ONLY_OURS: Final = {
     "etcdkit-release",
+    "memory-budget-bytes",
     "python-version",
     "python-os",
     "python-arch",

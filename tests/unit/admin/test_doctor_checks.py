@@ -69,6 +69,17 @@ def test_what_the_metrics_mean(check, metrics, first, is_found):
     assert len(list(CHECKS[check](cluster(member(1, metrics, first))))) == is_found
 
 
+@pytest.mark.parametrize(("first", "last"), [(0, 0), (0, 7), (7, 0), (3, 7)])
+def test_calls_that_keep_waiting_show_the_largest_client(first, last):
+    waiting = "etcdkit_memory_budget_waiting_calls"
+    metrics = {waiting: {"lists": last, "calls": 0}, "etcdkit_memory_budget_largest_client_bytes": {"::1": 40e6}}
+
+    found = CHECKS["quota"](cluster(member(1, metrics, {waiting: {"lists": first}})))
+
+    expected = "7 calls wait for the memory budget of m1; the client at '::1' holds most, 40 MB."
+    assert [finding.text for finding in found] == ([expected] if first and last else [])
+
+
 def test_a_disk_that_cannot_be_asked_is_not_fine():
     facts = cluster(member(1, {"etcdkit_disk_free_bytes": 0, "etcdkit_defrag_needed_bytes": 0}))
     [finding] = check_is_complete(facts, [])

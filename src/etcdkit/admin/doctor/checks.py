@@ -37,6 +37,7 @@ CLOCK_SECONDS_MAX: Final = 1.0
 NOT_CHECKED: Final = "not-checked"
 
 _START: Final = "process_start_time_seconds"
+_WAITING: Final = "etcdkit_memory_budget_waiting_calls"
 _LOOK_AT_DISKS: Final = "iostat -x 1 5  # on {}: a disk hangs or is too slow, or the members cannot reach each other"
 
 
@@ -223,6 +224,20 @@ def check_quota(facts: ClusterFacts) -> Iterator[Finding]:
         if each.status is not None and each.status.dbSize > QUOTA_SHARE_MAX * (quota := _quota(each)) > 0:
             text = f"The store of {each.name} has {human_bytes(each.status.dbSize)}; its quota is {human_bytes(quota)}."
             yield Finding(text, f"etcd --quota-backend-bytes={2 * quota}  # on all members; or delete keys")
+        # Not a check of its own: an existing --skip of all checks that need metrics must stay complete.
+        yield from _check_memory_budget(facts, each)
+
+
+def _check_memory_budget(facts: ClusterFacts, each: MemberFacts) -> Iterator[Finding]:
+    """Calls must wait in both readings, because a short burst is normal."""
+    first, last = (sum(found.get(_WAITING, {}).values()) for found in (each.first_metrics, each.metrics))
+    if not (first and last):
+        return
+    text = f"{last:.0f} calls wait for the memory budget of {each.name}"
+    for address, size in each.metrics.get("etcdkit_memory_budget_largest_client_bytes", {}).items():
+        text += f"; the client at {address!r} holds most, {human_bytes(int(size))}"
+    command = f"{facts.etcdctl(each.endpoint)} top  # or raise the memory limit and --memory-budget-bytes"
+    yield Finding(f"{text}.", command)
 
 
 def check_space(facts: ClusterFacts) -> Iterator[Finding]:

@@ -68,7 +68,7 @@ class Survey:
                 await asyncio.gather(*map(self._commit, facts.voters))
             if facts.wants("hashes"):
                 await self._read_auth_states()
-            if facts.wants("syncs", "leader-changes"):
+            if facts.wants("quota", "syncs", "leader-changes"):
                 await asyncio.gather(*(self._read_metrics(each) for each in facts.members if each.metrics))
         finally:
             await asyncio.gather(*(client.close() for client in self._clients.values()))
