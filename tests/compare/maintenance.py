@@ -166,6 +166,7 @@ async def run_both(trial, board, first, second):
     async def hold():
         is_midway.set()
         await asyncio.sleep(HOLD_SECONDS)
+        board.set_sync_ms(0)
 
     async def go_on():
         pass
@@ -186,6 +187,7 @@ async def run_both(trial, board, first, second):
     ):
         for client in (one, other):
             await client.maintenance.status()  # connects
+        board.set_sync_ms(50)  # so that a task that commits cannot end at once
         running = tasks.create_task(run("first", first, one, hold))
         await until(lambda: is_midway.is_set() or running.done())
         assert is_midway.is_set(), "the first task ended before the second began"
@@ -211,7 +213,8 @@ async def overlap(trial, first, second, room):
             await tasks.add_cut_off_learner(ports[LEARNER], flags[LEARNER])
         if room:
             await asyncio.to_thread(board.cluster.disk.leave_free, room * tasks.store_bytes)
-        board.set_sync_ms(50)  # a task that commits cannot end at once
+        else:
+            trial.outcome.expected |= {f"{DURING}: first task", f"{DURING}: second task"}
         probes.begin(DURING)
         await run_both(trial, board, getattr(tasks, first), getattr(tasks, second))
         await probes.measure((), onset_seconds=0)

@@ -23,6 +23,7 @@ CALL_SECONDS = 8
 ONSET_SECONDS = 3
 # If this process is delayed for so long, its links and its measurements are useless.
 STALL_SECONDS = 2
+STALLED = "the machine stalled"
 BEFORE, DURING, AFTER = "before", "during", "after"
 
 
@@ -75,7 +76,7 @@ class Probes:
             await asyncio.sleep(0.2)
             deadline += self._board.take_starved_seconds()
             if time.monotonic() - now > STALL_SECONDS:
-                self._trial.outcome.error = "the machine stalled"
+                self._trial.outcome.error = STALLED
         return True
 
     async def expect_service(self, numbers):
@@ -98,6 +99,8 @@ class Probes:
         for name in [*SERVICES, *map(read_at, numbers)]:
             seconds = longest_wait(self._successes[name], self._began_at, proof_from)
             self._trial.outcome.waits[f"{self._phase}: {name}"] = seconds
+        if self._phase == AFTER:
+            self._trial.outcome.expected |= {f"{AFTER}: {name}" for name in SERVICES}
 
     def report_exits(self, numbers):
         for number in numbers:

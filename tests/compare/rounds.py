@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.compare.cluster import Trial
-from tests.compare.scenarios import SCENARIOS, find_reasons
-from tests.compare.verdict import NEVER, Round, judge
+from tests.compare.scenarios import SCENARIOS, find_intended
+from tests.compare.verdict import INTENDED, NEVER, Round, judge
 from tests.patience import PATIENCE_SECONDS
 
 # Later rounds wait twice as long, to tell a slow recovery from none.
@@ -44,35 +44,35 @@ async def run_round(scenario, trials):
 def compare(name, previous, candidate, run_folder):
     """Return the verdict and its report. The logs stay below `run_folder`, and the data, too, unless it passes."""
     logging.getLogger("etcdkit.client").setLevel("ERROR")  # it warns of each failed call
-    folder, rounds, reasons = run_folder / name, [], {}
-    while (verdict := judge(rounds, reasons)) is None:
+    folder, rounds, intended = run_folder / name, [], {}
+    while (verdict := judge(rounds, {wait: row.seconds_max for wait, row in intended.items()})) is None:
         limit_seconds = 2 * LIMIT_SECONDS if rounds else LIMIT_SECONDS
         trials = [
             Trial(release.programs, run_folder, folder / f"{len(rounds) + 1}-{side}", limit_seconds)
             for side, release in (("previous", previous), ("candidate", candidate))
         ]
         rounds.append(asyncio.run(run_round(SCENARIOS[name], trials)))
-        reasons |= find_reasons(previous.version, name, rounds[-1].previous.waits)
+        intended |= find_intended(previous.version, name, rounds[-1].previous.waits)
         waits = dict.fromkeys(wait for each in rounds for wait in each.previous.waits)
         (folder / "waits.txt").write_text("".join(describe(wait, rounds) + "\n" for wait in waits))
     if verdict.passes:
         for data in list(folder.glob("*/*/")):
             shutil.rmtree(data)
-    return verdict, "\n         ".join(report(name, verdict, rounds, reasons))
+    return verdict, "\n         ".join(report(name, verdict, rounds, intended))
 
 
-def report(name, verdict, rounds, reasons):
+def report(name, verdict, rounds, intended):
     last = rounds[-1]
     yield f"{verdict.word:8} {name:56} {summarize(last.previous)} -> {summarize(last.candidate)}"
     harms = {harm for each in rounds for harm in each.candidate.harms}
     longer = rounds[0].longer_waits() if rounds[0].is_complete else ()
     for finding in sorted({*verdict.findings, *harms, *longer}):
         yield describe(finding, rounds)
-    yield from sorted({reasons[finding] for finding in verdict.findings if finding in reasons})
+    if verdict.word == INTENDED:
+        yield from sorted({intended[finding].reason for finding in verdict.findings})
     for number, each in enumerate(rounds, 1):
-        for side, outcome in vars(each).items():
-            if outcome.error:
-                yield f"round {number}, {side}: {outcome.error}"
+        for error in each.list_errors():
+            yield f"round {number}, {error}"
 
 
 def format_wait(seconds):

@@ -1,5 +1,6 @@
 """The table of scenarios, and the differences that are intended."""
 
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import permutations, product
@@ -17,8 +18,26 @@ TASK_PAIRS = [
     ("snapshot", "snapshot"),
 ]
 
-# Refusals that prevent a loss: the previous releases, the scenarios and the waits as patterns, and then the reason.
-INTENDED_WAITS = []
+
+@dataclass
+class Intended:
+    """Waits that may be longer than in a previous release. The first three fields are patterns."""
+
+    previous: str
+    scenarios: str
+    waits: str
+    seconds_max: float  # NEVER for a refusal
+    reason: str
+
+
+REPACKING = "A defragmentation repacks each record. Copying pages was faster, but left half-empty pages."
+ELECTION = "An election on such disks is slow. But the frozen leader renewed no lease, so clients lost their locks."
+INTENDED_WAITS = [
+    Intended("0.[45].*", "maintenance/defragmentation+*", "during: * task", 30, REPACKING),
+    Intended("0.[45].*", "maintenance/*+defragmentation/*", "during: second task", 30, REPACKING),
+    Intended("0.[45].0", "leader/frozen/disks-1500ms", "during: put", 20, ELECTION),
+    Intended("0.[45].0", "leader/frozen/disks-1500ms", "during: read*", 20, ELECTION),
+]
 
 
 def list_scenarios():
@@ -49,11 +68,12 @@ def select(patterns):
     return list(dict.fromkeys(selected))
 
 
-def find_reasons(previous_release, scenario, waits):
-    """Return the reason for each of these waits that may be longer than in the previous release."""
+def find_intended(previous_release, scenario, waits):
+    """Return the row of INTENDED_WAITS for each of these waits that has one."""
     return {
-        wait: reason
-        for *patterns, reason in INTENDED_WAITS
+        wait: row
+        for row in INTENDED_WAITS
+        if fnmatchcase(previous_release, row.previous) and fnmatchcase(scenario, row.scenarios)
         for wait in waits
-        if all(map(fnmatchcase, (previous_release, scenario, wait), patterns))
+        if fnmatchcase(wait, row.waits)
     }

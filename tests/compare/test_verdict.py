@@ -3,7 +3,7 @@
 import pytest
 
 from tests.compare.probes import longest_wait
-from tests.compare.scenarios import SCENARIOS, select
+from tests.compare.scenarios import SCENARIOS, Intended, find_intended, select
 from tests.compare.verdict import INTENDED, NEVER, NOT_RUN, OK, WORSE, Outcome, Round, judge
 
 FAST, DOWN = Outcome({"put": 1}), Outcome({"put": NEVER})
@@ -12,7 +12,7 @@ BROKEN = Outcome(error="it did not start")
 SAME, OUTAGE = Round(FAST, FAST), Round(FAST, DOWN)
 
 
-def play(*rounds, intended=()):
+def play(*rounds, intended=None):
     """Return the verdict's word and how many rounds it took. The last round repeats."""
     played = []
     for each in [*rounds, *[rounds[-1]] * 10]:
@@ -69,10 +69,10 @@ def test_only_the_same_harm_of_the_previous_release_excuses_one():
 
 
 def test_a_refusal_passes_only_if_it_is_listed():
-    assert play(Round(LOSS, DOWN), intended=["put"]) == (INTENDED, 1)
-    assert play(Round(LOSS, DOWN), intended=["read"]) == (WORSE, 4)
-    assert play(SAME, intended=["put"]) == (OK, 1)
-    assert play(Round(FAST, LOSS), intended=["loss"]) == (WORSE, 4)
+    assert play(Round(LOSS, DOWN), intended={"put": NEVER}) == (INTENDED, 1)
+    assert play(Round(LOSS, DOWN), intended={"read": NEVER}) == (WORSE, 4)
+    assert play(SAME, intended={"put": NEVER}) == (OK, 1)
+    assert play(Round(FAST, LOSS), intended={"loss": NEVER}) == (WORSE, 4)
 
 
 @pytest.mark.parametrize(
@@ -82,6 +82,26 @@ def test_a_scenario_that_cannot_run_does_not_pass(failed):
     assert play(failed) == (NOT_RUN, 3)
     assert play(OUTAGE, failed) == (NOT_RUN, 4)
     assert play(failed, failed, SAME) == (OK, 3)
+
+
+def test_an_intended_delay_has_a_bound():
+    assert play(Round(FAST, Outcome({"put": 20})), intended={"put": 20}) == (INTENDED, 1)
+    assert play(Round(FAST, Outcome({"put": 21})), intended={"put": 20}) == (WORSE, 4)
+
+
+def test_a_recovery_that_fails_with_both_releases_is_no_tie():
+    stuck = Outcome({"put": NEVER}, expected={"put"})
+    assert play(Round(stuck, stuck)) == (NOT_RUN, 3)
+    assert play(Round(stuck, FAST)) == (OK, 1)
+
+
+def test_a_reason_covers_only_its_release_scenario_and_wait(monkeypatch):
+    row = Intended("0.4.*", "directory/old/*", "during: *", NEVER, "why")
+    monkeypatch.setattr("tests.compare.scenarios.INTENDED_WAITS", [row])
+    waits = ["during: put", "after: put"]
+    assert find_intended("0.4.1", "directory/old/two/stays", waits) == {"during: put": row}
+    assert not find_intended("0.5.0", "directory/old/two/stays", waits)
+    assert not find_intended("0.4.1", "directory/absent/two/stays", waits)
 
 
 def test_the_wait_is_the_longest_gap_since_the_fault():

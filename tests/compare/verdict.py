@@ -9,6 +9,7 @@ Rules
   * A busy machine explains no harm, such as a lost write. One round is enough, unless the previous release does the
     same harm in any round.
   * Only a wait can be intended, never a harm.
+  * A round that could not run is repeated, and is no tie. Neither is one in which both releases fail to recover.
 """
 
 import math
@@ -32,6 +33,7 @@ class Outcome:
 
     waits: dict[str, float] = field(default_factory=dict)  # in seconds
     harms: set[str] = field(default_factory=set)
+    expected: set[str] = field(default_factory=set)  # waits that end if the scenario works
     error: str = ""  # why the scenario could not run to its end
 
 
@@ -42,13 +44,24 @@ class Round:
 
     @property
     def is_complete(self):
-        return bool(self.previous.waits) and not self.previous.error and not self.candidate.error
+        return not self.list_errors()
 
-    def longer_waits(self):
+    def list_errors(self):
+        previous, candidate = self.previous, self.candidate
+        if previous.error or candidate.error:
+            return [f"{side}: {outcome.error}" for side, outcome in vars(self).items() if outcome.error]
+        if not previous.waits:
+            return ["nothing was measured"]
+        endless = [name for name in sorted(previous.expected) if previous.waits[name] == candidate.waits[name] == NEVER]
+        return [f"{name} fails with both releases" for name in endless]
+
+    def longer_waits(self, allowed=None):
+        """`allowed` has, for some waits, a time that is never too long."""
+        allowed = allowed or {}
         return {
             name
             for name, seconds in self.previous.waits.items()
-            if self.candidate.waits.get(name, NEVER) > FACTOR * seconds + SLACK_SECONDS
+            if self.candidate.waits.get(name, NEVER) > max(FACTOR * seconds + SLACK_SECONDS, allowed.get(name, 0))
         }
 
 
@@ -62,8 +75,8 @@ class Verdict:
         return self.word in (OK, INTENDED)
 
 
-def judge(rounds, intended=()):
-    """Return the verdict, or None if it needs another round. `intended` names the waits that may be longer."""
+def judge(rounds, intended=None):
+    """Return the verdict, or None if it needs another round. `intended` says how long some waits may be."""
     complete = [each for each in rounds if each.is_complete]
     known_harms = {harm for each in rounds for harm in each.previous.harms}
     harms = Counter(harm for each in rounds for harm in each.candidate.harms - known_harms)
@@ -71,11 +84,11 @@ def judge(rounds, intended=()):
         return Verdict(NOT_RUN, sorted(harms))
     if not complete:
         return None
-    longer = Counter(name for each in complete for name in each.longer_waits())
+    longer = Counter(name for each in complete for name in each.longer_waits(intended))
     rounds_left = ROUNDS_MAX - len(complete)
-    suspects = [name for name in longer if name not in intended and longer[name] + rounds_left >= ROUNDS_TO_CONFIRM]
+    suspects = [name for name in longer if longer[name] + rounds_left >= ROUNDS_TO_CONFIRM]
     if not harms and not suspects:
-        excused = sorted(name for name in longer if name in intended)
+        excused = sorted({name for each in complete for name in each.longer_waits() - each.longer_waits(intended)})
         return Verdict(INTENDED if excused else OK, excused)
     confirmed = [name for name in suspects if longer[name] >= ROUNDS_TO_CONFIRM]
     if confirmed or not rounds_left or ROUNDS_TO_CONFIRM in harms.values():
