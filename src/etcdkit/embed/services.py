@@ -93,19 +93,23 @@ class Services:
             on_failure=self._refuse_all,
             end_calls=self._end_http_calls,
         )
+        self._connect_metrics()
+        if config.has_pprof:
+            log_info(server.log, "pprof is enabled", path="/debug/pprof")
+        open_audit_log(api.traffic, config)
+
+    def _connect_metrics(self) -> None:
+        server, config = self._server, self._config
         # The metrics of gRPC have the same labels as etcd's.
         top_path = RPC_BY_NAME["Traffic/Top"].path
-        server.metrics.grpc_methods = {path: method for path, method in api.methods.items() if path != top_path}
-        server.metrics.find_certificate_expiries = tls.find_expiries
-        if behavior.has_feature_metrics:
+        server.metrics.grpc_methods = {path: method for path, method in self._api.methods.items() if path != top_path}
+        server.metrics.find_certificate_expiries = self._tls.find_expiries
+        if config.behavior.has_feature_metrics:
             server.metrics.feature_enabled = {
                 (name, stage_of(name)): int(is_on) for name, is_on in config.gates.items()
             }
         if config.metrics == EXTENSIVE:
             time_methods(server.metrics)
-        if config.has_pprof:
-            log_info(server.log, "pprof is enabled", path="/debug/pprof")
-        open_audit_log(api.traffic, config)
 
     def _client_muxes(self, tls: MemberTls, http: ProtocolServer) -> list[Mux]:
         config, grpc = self._config, self._grpc

@@ -24,7 +24,7 @@ SMALL_BODY_BYTES: Final = 16 * 1024
 
 
 class HttpFlow:
-    """One request at a time. Implements `Connection` and `Holder` of `stalls`."""
+    """One request at a time. Implements `HolderSource` and `Holder` of `stalls`."""
 
     def __init__(
         self,

@@ -27,7 +27,9 @@ class Holder(Protocol):
         """End the stream with an error, and free its memory."""
 
 
-class Connection(Protocol):
+class HolderSource(Protocol):
+    """A connection."""
+
     def find_holders(self, pool: Pool) -> list[tuple[Holder, int]]:
         """Return the streams that wait for the client, with the bytes that each holds of `pool`."""
 
@@ -42,7 +44,7 @@ class Stalls:
     """Follows the streams of the pools that are tight."""
 
     def __init__(self, pools: list[Pool]) -> None:
-        self.connections: dict[Connection, None] = {}  # each adds and removes itself
+        self.connections: dict[HolderSource, None] = {}  # each adds and removes itself
         self.ended_total = 0
         self._seen: dict[Pool, dict[Holder, _Seen]] = {pool: {} for pool in pools}
 

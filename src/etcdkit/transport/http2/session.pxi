@@ -401,7 +401,7 @@ cdef class Session:
         self.endpoint.budget.stalls.connections[self] = None
 
     def find_holders(self, pool):
-        """Implements `flow.stalls.Connection`."""
+        """Implements `flow.stalls.HolderSource`."""
         return [(call, size) for call in self.open_calls() if (size := (<Stream>call).count_held(pool))]
 
     cdef void adjust_stream_windows(self):
