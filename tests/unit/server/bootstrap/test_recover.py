@@ -56,7 +56,7 @@ def test_a_start_cut_off_before_its_first_record_is_begun_again(tmp_path: Path, 
     expected = recover_and_close(tmp_path / "whole")
     wal = create_log(tmp_path)
     if has_entry:
-        wal.persist(wal.encode(expected.entries, None))
+        wal.persist(wal.encode(list(expected.entries), None))
     wal.close()
 
     for _ in range(2):
