@@ -70,9 +70,11 @@ def compaction_leaves_max(folder: Path, *, page_bytes: int, file_pages: int, fre
     return min(wanted, spare_pages // 2 // _PAGES_PER_LEAF, _COMMIT_PAGES_MAX)
 
 
-def may_compaction_grow(folder: Path, *, size_bytes: int, quota_bytes: int) -> bool:
-    """Return whether both the quota and the disk are far. Raise OSError."""
-    return 4 * size_bytes < 3 * quota_bytes and free_bytes(folder) > 2 * RESERVE_BYTES
+def compaction_growth_bytes(folder: Path, *, size_bytes: int, quota_bytes: int) -> int:
+    """Return how much the file can grow while the quota stays far, and a defragmentation still fits. Raise OSError."""
+    below_quota = 3 * quota_bytes // 4 - size_bytes
+    on_disk = free_bytes(folder) - size_bytes - 2 * RESERVE_BYTES
+    return max(0, min(below_quota, on_disk))
 
 
 def check_copy(folder: Path | str, *, store_bytes: int, missing_bytes: int) -> None:

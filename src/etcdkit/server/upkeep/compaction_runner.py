@@ -122,7 +122,8 @@ class CompactionRunner:
         """Run one compaction. Return False if it gives way to a defragmentation before its end. Raise OSError."""
         pinned_seconds = 0.0
         while self._store.is_compacting and self._store.compaction.revision == revision:
-            if await self._step(may_grow=pinned_seconds >= COMPACTION_PATIENCE_SECONDS):
+            # A waiting defragmentation replaces the file anyway, and its client may time out during many small commits.
+            if await self._step(may_grow=self._is_awaited() or pinned_seconds >= COMPACTION_PATIENCE_SECONDS):
                 continue
             if not self._backend.are_deletions_committed():
                 await self._wait_committed()

@@ -221,7 +221,7 @@ class Backend(Layers):
     def admit_deletions(self, keys: list[bytes], quota_bytes: int) -> int:
         """Return how many of these sorted revisions may be deleted now. The caller must delete them at once.
 
-        Beside older readers, the file may grow while it is far below `quota_bytes`. Raise OSError if the disk is full.
+        The file may grow while it is far below `quota_bytes`; with 0, it may not. Raise OSError if the disk is full.
         """
         try:
             return self._deletions.admit(self._reader, keys, quota_bytes)

@@ -15,7 +15,7 @@ from etcdkit.storage.backend.committer import Committer
 from etcdkit.storage.backend.layers import Layers
 from etcdkit.storage.backend.pages.tree import Tree
 from etcdkit.storage.backend.reader import BackendReader
-from etcdkit.storage.maintenance_rules import compaction_leaves_max, may_compaction_grow
+from etcdkit.storage.maintenance_rules import compaction_growth_bytes, compaction_leaves_max
 from etcdkit.storage.schema import buckets
 
 
@@ -32,7 +32,7 @@ class DeletionBudget:
     def admit(self, reader: BackendReader, keys: list[bytes], quota_bytes: int) -> int:
         """See `Backend.admit_deletions`."""
         if not self._leaves_left and self._may_renew(reader, quota_bytes):
-            self._renew(reader)
+            self._renew(reader, quota_bytes)
         tree = Tree(reader.version.pages, reader.txn.get(buckets.NAMES[buckets.KEY], b""))
         counts = list(islice(tree.split_by_leaf(keys), self._leaves_left))
         if counts:
@@ -58,12 +58,13 @@ class DeletionBudget:
     def _may_renew(self, reader: BackendReader, quota_bytes: int) -> bool:
         if not self.is_committed(reader):
             return False
-        if reader.version.oldest_reader() >= self._transaction:
-            return True
-        folder = reader.version.path.parent
-        return may_compaction_grow(folder, size_bytes=self._layers.size_bytes(), quota_bytes=quota_bytes)
+        return reader.version.oldest_reader() >= self._transaction or self._growth_bytes(reader, quota_bytes) > 0
 
-    def _renew(self, reader: BackendReader) -> None:
+    def _growth_bytes(self, reader: BackendReader, quota_bytes: int) -> int:
+        folder = reader.version.path.parent
+        return compaction_growth_bytes(folder, size_bytes=self._layers.size_bytes(), quota_bytes=quota_bytes)
+
+    def _renew(self, reader: BackendReader, quota_bytes: int) -> None:
         version = reader.version
         page_bytes, file_bytes = version.pages.page_bytes, version.file_bytes()
         free_pages = max(0, file_bytes - version.used_bytes(reader.txn)) // page_bytes
@@ -75,6 +76,6 @@ class DeletionBudget:
             version.path.parent,
             page_bytes=page_bytes,
             file_pages=file_bytes // page_bytes,
-            free_pages=reusable_pages,
+            free_pages=reusable_pages + self._growth_bytes(reader, quota_bytes) // page_bytes,
             new_pages=(self._layers.size_bytes() - file_bytes) // page_bytes,
         )

@@ -10,9 +10,10 @@ import pytest
 
 from etcdkit.server.upkeep import compaction_runner
 from etcdkit.server.upkeep.schedule import TaskSchedule
-from etcdkit.storage.maintenance_rules import Task
+from etcdkit.storage.backend import deletion_budget
+from etcdkit.storage.maintenance_rules import Task, compaction_leaves_max
 from tests.unit.event_loop import run, until
-from tests.unit.server.upkeep.aged_member import aged_member, compact, request_compaction
+from tests.unit.server.upkeep.aged_member import MIB, aged_member, compact, request_compaction
 
 
 def test_only_these_pairs_wait_for_each_other():
@@ -93,11 +94,35 @@ def test_a_defragmentation_follows_earlier_compactions_although_more_keep_coming
     run(scenario())
 
 
+@pytest.mark.parametrize("quota_mib", [8, 16, 64, 2048])
+def test_a_compaction_hurries_for_a_defragmentation_as_far_as_the_quota_allows(tmp_path, monkeypatch, quota_mib):
+    async def scenario():
+        async with aged_member(tmp_path, quota_backend_bytes=quota_mib * MIB) as member:
+            backend = member.backend
+            filled, budgets = backend.size_bytes(), []
+
+            def note_budget(*arguments, **options):
+                budgets.append(compaction_leaves_max(*arguments, **options))
+                return budgets[-1]
+
+            monkeypatch.setattr(deletion_budget, "compaction_leaves_max", note_budget)
+            await request_compaction(member)
+            defragmenting = asyncio.create_task(member.upkeep.maintenance.defragment())
+            await member.upkeep.compactions.wait_finished()
+            grown = backend.size_bytes() - filled
+            await defragmenting
+            assert filled + grown <= max(filled + 2 * MIB, 0.8 * quota_mib * MIB)
+            assert (len(budgets) <= 2) == (quota_mib >= 64)
+            assert backend.size_bytes() < filled
+
+    run(scenario())
+
+
 def test_a_compaction_that_waits_for_a_reader_lets_a_defragmentation_pass(tmp_path, monkeypatch):
     monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
 
     async def scenario():
-        async with aged_member(tmp_path) as member:
+        async with aged_member(tmp_path, quota_backend_bytes=7 * MIB) as member:
             with closing(member.backend.start_hash()):
                 compaction = asyncio.ensure_future(compact(member))
                 await until(lambda: member.store.counters.compacted_keys)
