@@ -26,7 +26,7 @@ def client(request, server):
     return HALVES[request.param](server.endpoint, timeout=PATIENCE_SECONDS)
 
 
-@pytest.mark.parametrize(("half", "start"), [("sync", in_thread), ("async", in_thread), ("async", asyncio.create_task)])
+@pytest.mark.parametrize(("half", "start"), [("sync", in_thread), ("async", asyncio.create_task)])
 def test_a_write_that_waits_for_a_member_ends(half, start, caplog):
     client = HALVES[half](f"127.0.0.1:{free_port()}", timeout=PATIENCE_SECONDS)
 
@@ -75,6 +75,18 @@ async def test_close_returns_after_the_clean_up_of_a_waiter(client, server, monk
         await asyncio.get_running_loop().shutdown_default_executor()
         await until(lambda: open_sockets() <= sockets)
         judge.revoke_lease(lease)
+
+
+def test_a_close_in_one_event_loop_leaves_the_requests_of_another_alone(server):
+    async def scenario():
+        async def change(old):
+            await in_thread(client.close())
+            return "1"
+
+        async with server.async_client(timeout=PATIENCE_SECONDS) as client, client.watch("shared") as changes:
+            assert await client.update("shared", change) == (await changes.read(PATIENCE_SECONDS)).kv
+
+    asyncio.run(scenario())
 
 
 def test_the_thin_client_connects_again_for_a_later_call(server):

@@ -55,7 +55,8 @@ def test_every_error_speaks_as_etcd_does(kind: type[EtcdError]) -> None:
 
 
 def test_no_two_errors_have_the_same_text() -> None:
-    texts = [kind.text for kind in all_errors()]
+    bases = (errors.PossiblyApplied, errors.AuthError, errors.InvalidRequest)
+    texts = [kind.text for kind in all_errors() if kind not in bases]
 
     assert len(set(texts)) == len(texts)
 

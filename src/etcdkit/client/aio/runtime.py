@@ -11,7 +11,6 @@ import weakref
 from asyncio import sleep as sleep
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from functools import partial
 from math import inf
 from time import monotonic
 from typing import BinaryIO, Final, Literal, TypeAlias, TypeVar
@@ -42,7 +41,6 @@ class AsyncConnections:
         self._options = options
         self.login: AsyncLogin | None = None  # for all of them
         self._clients: WeakKeyDictionary[asyncio.AbstractEventLoop, Clients] = WeakKeyDictionary()
-        self._pids: WeakKeyDictionary[asyncio.AbstractEventLoop, int] = WeakKeyDictionary()
         self._last: tuple[weakref.ref[asyncio.AbstractEventLoop], AsyncRpcClient] | None = None  # with all endpoints
 
     def current(self, endpoints: tuple[str, ...] = ()) -> AsyncRpcClient:
@@ -59,7 +57,6 @@ class AsyncConnections:
         clients = self._clients.get(loop)
         if clients is None:
             self._forget_closed_loops()
-            self._pids[loop] = os.getpid()
             clients = self._clients[loop] = {}
         client = clients.get(endpoints)
         if client is None:
@@ -80,18 +77,12 @@ class AsyncConnections:
         return self.current().watch(request)
 
     async def close(self) -> None:
-        """Close the connections of all event loops of this process, and end their calls and watches."""
+        """Close the connections of the running loop, and end their watches. Others end with their loops."""
         try:
             loop = asyncio.get_running_loop()
         except RuntimeError:
             return  # a forked process, in which its parent's loop does not run: the connections are the parent's
         self._last = None
-        for reference in self._clients.keyrefs():
-            other = reference()
-            if other is not None and other is not loop and self._pids[other] == os.getpid():
-                for client in list(self._clients.pop(other, {}).values()):
-                    client.pool.is_over = True
-                    _call_in(other, partial(detach, client.close))
         for client in self._clients.pop(loop, {}).values():
             await client.close()
 

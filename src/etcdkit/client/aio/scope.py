@@ -7,7 +7,7 @@ from collections.abc import Callable
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import CANCELED
-from etcdkit.client.aio.runtime import AsyncOutcome, Value, resolve
+from etcdkit.client.aio.runtime import AsyncOutcome, Value, current_home, resolve
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import CLOSED_REASON
 from etcdkit.client.errors import NotSent
@@ -23,6 +23,7 @@ class AsyncScope:
 
     def __init__(self, client: AsyncStore) -> None:
         self._closings: int = client._closings if isinstance(client, AsyncScope) else client._lifecycle.closings
+        self._home = hash(current_home())
         self._client = client
         self._lifecycle = client._lifecycle
         self._led_queues = client._led_queues
@@ -31,6 +32,10 @@ class AsyncScope:
 
     @property
     def is_closed(self) -> bool:
+        return self._lifecycle.closed_at.get(self._home, 0) > self._closings
+
+    @property
+    def is_closed_anywhere(self) -> bool:
         return self._lifecycle.closings != self._closings
 
     @property

@@ -116,7 +116,7 @@ class AsyncWait:
 
     def _check(self, cause: str = "") -> None:
         """Raise if the wait is over."""
-        if self.scope.is_closed:
+        if self.scope.is_closed_anywhere:
             raise Closed
         if self._lease is not None and self._lease.lost.is_set():
             raise LeaseLost

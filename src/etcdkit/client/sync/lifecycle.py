@@ -3,6 +3,8 @@
 
 A closed client connects again for its next request. So an operation with several requests must notice a `close` between
 two of them. Its clean-up may still revoke a lease, and `close` waits for that.
+
+Each event loop closes only its own connections, so the requests of other loops go on. Waits end in all of them.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ class Lifecycle:
 
     def __init__(self) -> None:
         self.closings = 0
+        self.closed_at: dict[int, int] = {}  # `closings`, by the hash of a home: the home would keep its loop alive
         # Home and caller of all that `close` waits for. Entries leave with a plain `pop`, before which no signal
         # handler can run.
         self.unsettled: dict[object, tuple[object, object]] = {}
@@ -32,6 +35,7 @@ class Lifecycle:
     def close(self) -> list[object]:
         """Return the tickets for which the caller can wait. A signal handler cannot wait for its own thread."""
         self.closings += 1
+        self.closed_at[hash(current_home())] = self.closings
         entries = self.unsettled.copy().items()
         return [ticket for ticket, (home, caller) in entries if home == current_home() and caller != current_caller()]
 

@@ -14,7 +14,7 @@ from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text
-from etcdkit.client.sync.runtime import Outcome, Value, resolve
+from etcdkit.client.sync.runtime import Outcome, Value, current_home, resolve
 from etcdkit.client.sync.store import Store
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
@@ -24,6 +24,7 @@ class Scope:
 
     def __init__(self, client: Store) -> None:
         self._closings: int = client._closings if isinstance(client, Scope) else client._lifecycle.closings
+        self._home = hash(current_home())
         self._client = client
         self._lifecycle = client._lifecycle
         self._led_queues = client._led_queues
@@ -32,6 +33,10 @@ class Scope:
 
     @property
     def is_closed(self) -> bool:
+        return self._lifecycle.closed_at.get(self._home, 0) > self._closings
+
+    @property
+    def is_closed_anywhere(self) -> bool:
         return self._lifecycle.closings != self._closings
 
     @property

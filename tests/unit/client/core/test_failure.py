@@ -42,7 +42,7 @@ def test_a_status_and_the_error_made_of_it_have_one_kind(status, kind):
 
 def test_the_functions_keep_their_old_names():
     lost = EtcdError("rpc error: code = Unavailable desc = transport is closing", etcd.UNAVAILABLE)
-    with pytest.warns(DeprecationWarning, match="use etcdkit.client.core.failure") as seen:
+    with pytest.warns(DeprecationWarning, match="use etcdkit.(explain|is_transient)$") as seen:
         assert isinstance(old_place.explain(lost, is_write=True), old_place.OutcomeUnknown)
         assert old_place.is_transient(lost) and not old_place.is_transient(old_place.LeaseLost())
     assert [each.filename for each in seen] == [__file__] * 3
