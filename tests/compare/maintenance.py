@@ -13,6 +13,7 @@ import time
 from contextlib import aclosing, contextmanager, suppress
 from pathlib import Path
 
+from benchmarks.children import Children
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.request import put_request
@@ -43,12 +44,9 @@ def paused_children(pid):
     def send(number):
         for child in children:
             with suppress(ProcessLookupError):
-                os.kill(int(child), number)
+                os.kill(child, number)
 
-    children = []
-    for listing in Path(f"/proc/{pid}/task").glob("*/children"):
-        with suppress(OSError):  # the thread has ended
-            children += listing.read_text().split()
+    children = Children().find(pid)
     send(signal.SIGSTOP)
     try:
         yield

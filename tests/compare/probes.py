@@ -23,6 +23,8 @@ CALL_SECONDS = 8
 ONSET_SECONDS = 3
 # If this process is delayed for so long, its links and its measurements are useless.
 STALL_SECONDS = 2
+# Members that wait for a CPU three times as long as the limit hold elections without any fault.
+STARVED_LIMITS_MAX = 3
 STALLED = "the machine stalled"
 BEFORE, DURING, AFTER = "before", "during", "after"
 
@@ -69,12 +71,13 @@ class Probes:
         Waiting for a CPU does not count. Otherwise neither release would serve on a busy machine, which is a tie.
         """
         self._board.take_starved_seconds()
-        deadline = time.monotonic() + self._trial.limit_seconds
+        began_at, limit_seconds, starved_seconds = time.monotonic(), self._trial.limit_seconds, 0
         while not condition():
-            if (now := time.monotonic()) > deadline:
+            if (now := time.monotonic()) > began_at + limit_seconds + starved_seconds:
                 return False
             await asyncio.sleep(0.2)
-            deadline += self._board.take_starved_seconds()
+            starved_seconds += self._board.take_starved_seconds()
+            assert starved_seconds < STARVED_LIMITS_MAX * limit_seconds, "the machine is too busy"
             if time.monotonic() - now > STALL_SECONDS:
                 self._trial.outcome.error = STALLED
         return True
