@@ -19,7 +19,7 @@ State = tuple[list[Entry], int]
 def open_log(disk: Disk) -> tuple[VirtualWal, State]:
     log = disk.open_log(Snapshot())
     disk.sync()
-    return VirtualWal(disk, log, Snapshot(), NO_FAULTS), (log.contents.entries, log.contents.hard_state.commit)
+    return VirtualWal(disk, log, Snapshot(), NO_FAULTS), (list(log.contents.entries), log.contents.hard_state.commit)
 
 
 def encode_some(wal: VirtualWal, rng: random.Random, state: State, term: int) -> tuple[WalBatch, list[State]]:
