@@ -56,3 +56,21 @@ def test_the_advice_for_a_copy_of_a_peers_store(tmp_path):
         start_until(member, CONFIRMED)
 
         check_same_keys(cluster, 30)
+
+
+def test_an_old_copy_of_its_own_store_is_repaired_once_it_is_moved_away(tmp_path):
+    with start_cluster(tmp_path, 1) as cluster:
+        [member] = cluster.members
+        member.stop()
+        shutil.copy(store_of(member), tmp_path / "old.db")
+        member.start()
+        put_keys(cluster, member, "key")
+        member.stop()
+        shutil.copy(tmp_path / "old.db", store_of(member))
+
+        code, log = run_to_exit(member)
+        assert code == 1 and "the store has applied index" in log
+        store_of(member).rename(tmp_path / "old.db")
+        member.start()
+
+        check_same_keys(cluster, 25)

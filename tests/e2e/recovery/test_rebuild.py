@@ -8,7 +8,17 @@ import pytest
 
 from etcdkit.base.errors import TooManyLearners
 from etcdkit.testing.ports import free_port
-from tests.e2e.repairs import REBUILT, check_same_keys, put_keys, start_cluster, truncate_store
+from tests.e2e.repairs import (
+    GATE_OFF,
+    REBUILT,
+    accept_store,
+    check_same_keys,
+    old_store_of,
+    put_keys,
+    read_metric,
+    start_cluster,
+    truncate_store,
+)
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.small_disk import MIB
 
@@ -111,3 +121,19 @@ def test_old_tokens_do_not_become_valid_again(tmp_path):
             post("kv/put", {"key": "aw=="}, token)
         refused.value.close()
         check_same_keys(cluster, 1)
+
+
+@pytest.mark.parametrize("flag", ["--force-new-cluster", GATE_OFF])
+def test_a_store_can_be_accepted_while_self_repair_is_off(tmp_path, flag):
+    with start_cluster(tmp_path, 1) as cluster:
+        [member] = cluster.members
+        put_keys(cluster, member, "key")
+        rebuild(member)
+        member.restart(flags=[flag])
+        check_same_keys(cluster, 25)
+        assert read_metric(member, "etcdkit_self_repair_unconfirmed") and old_store_of(member).exists()
+
+        accept_store(member)
+
+        wait_until(lambda: not read_metric(member, "etcdkit_self_repair_unconfirmed"))
+        assert not old_store_of(member).exists()

@@ -37,6 +37,10 @@ class Confirmation:
         asked: set[int] = set()
         due, pause = clock(), PAUSE_SECONDS_FIRST
         while not await self._is_accepted():
+            if not self._context.is_on:  # nothing is compared, but an operator can still accept the store
+                self._admit_clients()
+                await asyncio.sleep(POLL_SECONDS)
+                continue
             members = server.membership.get_members()
             place = Place(cluster_id=server.cluster_id, member_id=server.member_id, members=members)
             survey = RepairSurvey(self._context, place)

@@ -158,7 +158,7 @@ class SelfRepair:
         """Raise DataInconsistent if the first comparison bars the store."""
         if self._is_rebuilding:
             await self._wait_step(server, server.tasks.start(self._finish_rebuild(server)), None)
-        if self._context.is_on and server.metrics.is_store_unconfirmed:
+        if server.metrics.is_store_unconfirmed:
             from etcdkit.embed.self_repair.confirm import Confirmation
 
             confirmation = Confirmation(server, self._context)
