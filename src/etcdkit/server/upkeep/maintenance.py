@@ -133,8 +133,14 @@ class Maintenance:
 
     async def defragment(self) -> None:
         """Give free space back to the file system. Other requests are served meanwhile."""
+        compacted = self._store.compact_revision
         async with self._run(Task.DEFRAGMENTATION, "defragmentation"):
+            has_overtaken = self._store.is_compacting and self._store.compaction.revision <= compacted
             await self._defragment()
+        if has_overtaken:
+            # The copy has the compacted revisions. The readers that held up their removal pin only the old file now.
+            async with self._run(Task.DEFRAGMENTATION, "defragmentation"):
+                await self._defragment()
 
     async def _defragment(self) -> None:
         started = self._loop.time()

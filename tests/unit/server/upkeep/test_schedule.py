@@ -90,6 +90,7 @@ def test_a_defragmentation_follows_earlier_compactions_although_more_keep_coming
                 await request_compaction(member)
             await defragmentation
             assert member.backend.size_bytes() < 0.6 * filled
+            assert member.upkeep.maintenance._metrics.backend_defrag_duration_seconds.count == 1
 
     run(scenario())
 
@@ -118,7 +119,7 @@ def test_a_compaction_hurries_for_a_defragmentation_as_far_as_the_quota_allows(t
     run(scenario())
 
 
-def test_a_compaction_that_waits_for_a_reader_lets_a_defragmentation_pass(tmp_path, monkeypatch):
+def test_a_defragmentation_frees_the_space_of_a_compaction_that_waits_for_a_reader(tmp_path, monkeypatch):
     monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
 
     async def scenario():
@@ -126,8 +127,9 @@ def test_a_compaction_that_waits_for_a_reader_lets_a_defragmentation_pass(tmp_pa
             with closing(member.backend.start_hash()):
                 compaction = asyncio.ensure_future(compact(member))
                 await until(lambda: member.store.counters.compacted_keys)
+                filled = member.backend.size_bytes()
                 await member.upkeep.maintenance.defragment()
-                assert not compaction.done()
-                await compaction  # the reader pins only the replaced file
+                assert member.backend.size_bytes() < 0.6 * filled
+                await compaction
 
     run(scenario())
