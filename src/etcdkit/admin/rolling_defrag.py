@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from etcdkit.admin.access import DEFAULT_LOG, HEALTH_KEY, AdminLog, ClusterAccess, access_of
 from etcdkit.admin.errors import AdminError, request_errors
+from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, parse_metrics
 from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.base.go_text import human_bytes
 from etcdkit.base.ids import format_id
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 # After a defragmentation, a member may need a moment, or the cluster an election.
 HEALTHY_SECONDS: Final = 60.0
 LOOK_SECONDS: Final = 0.5
+# A compaction on a full disk never ends, and frequent ones may follow each other without a gap.
+COMPACTION_SECONDS: Final = 120.0
 OWN_ADDRESS_ADVICE: Final = "each member's own address must be advertised, or be among the endpoints"
 
 _MIN_FREE: Final = re.compile(r"(\d+(?:\.\d+)?) ?(%|B|[kKMGT]i?B|)")
@@ -91,6 +94,7 @@ def defragment(
     """Defragment each member that has `min_free` to gain. Return the new sizes by endpoint. Raise AdminError."""
     access, least = access_of(client), parse_min_free(str(min_free))
     done: set[int] = set()
+    awaited: set[int] = set()
     sizes = {}
     with access.new_client(access.endpoints) as cluster:
         members = _check_members(access, cluster, 0.0)
@@ -100,6 +104,11 @@ def defragment(
             # Such a cluster takes no writes, and without them members do not report the space that a compaction freed.
             least = MinFree(0, False)
         while (member := choose_next(members, done)) is not None:
+            if member.member_id not in awaited and not least.is_reached(member):
+                awaited.add(member.member_id)
+                _wait_for_compaction(access, member.endpoint, log)
+                members = _check_members(access, cluster, HEALTHY_SECONDS)
+                continue
             done.add(member.member_id)
             free, total = human_bytes(member.free_bytes), human_bytes(member.total_bytes)
             if not least.is_reached(member):
@@ -111,6 +120,25 @@ def defragment(
         if disarm:
             _disarm(cluster, log)
     return sizes
+
+
+def _wait_for_compaction(access: ClusterAccess, endpoint: str, log: AdminLog) -> None:
+    """A member reports too little free space until its compaction has ended."""
+    deadline = time.monotonic() + COMPACTION_SECONDS
+    while _reports_compaction(access, endpoint):
+        if time.monotonic() >= deadline:
+            log.warn(f"etcd member[{endpoint}] is still compacting, so it may report too little free space")
+            return
+        time.sleep(LOOK_SECONDS)
+
+
+def _reports_compaction(access: ClusterAccess, endpoint: str) -> bool:
+    """Upstream members lack the metric, and a proxy may not pass /metrics."""
+    try:
+        response = fetch_metrics(endpoint, access.ssl_context(), seconds=access.command_seconds)
+    except NoMetrics:
+        return False
+    return parse_metrics(response.body).get("etcdkit_compaction_inflight") == {"": 1}
 
 
 def _defragment(access: ClusterAccess, member: MemberState) -> int:

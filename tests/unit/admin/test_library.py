@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcdkit import Client, admin
+from etcdkit.admin import rolling_defrag
 from etcdkit.admin.archive.contents import Contents
 from etcdkit.testing import EtcdServer
 from tests.patience import PATIENCE_SECONDS
@@ -89,3 +90,15 @@ def test_a_bump_beyond_the_last_revision_is_refused(snapshot, tmp_path):
     with pytest.raises(admin.AdminError, match="cannot bump revision 2"):
         admin.restore(snapshot, tmp_path / "data", admin.RestoreSettings(bump_revision=2**63 - 1))
     assert not (tmp_path / "data/member").exists()
+
+
+@pytest.mark.parametrize(("pause", "wait_seconds", "is_defragmented"), [("500ms", 600, True), ("1h", 0.1, False)])
+def test_min_free_waits_a_limited_time_for_a_compaction(monkeypatch, pause, wait_seconds, is_defragmented):
+    monkeypatch.setattr(rolling_defrag, "COMPACTION_SECONDS", wait_seconds)
+    flags = ["--experimental-compaction-batch-limit=4", f"--experimental-compaction-sleep-interval={pause}"]
+    with EtcdServer(flags=flags, tls=True, root_password="secret") as server:
+        with server.client(timeout=PATIENCE_SECONDS) as client:
+            revisions = [client.put("key", "v" * 100_000) for _ in range(20)]
+            assert not admin.defragment(client, min_free="60%")
+            client.maintenance.compact(revisions[-1])
+            assert bool(admin.defragment(client, min_free="60%")) == is_defragmented

@@ -60,6 +60,7 @@ FAMILIES: Final[tuple[Family, ...]] = (
     Family("etcdkit_auto_compaction_enabled", "gauge", "1 if automatic compaction is enabled on this member, else 0.", lambda s: int(s.upkeep.compacts_by_itself)),
     Family("etcdkit_leader_changes_last_hour", "gauge", "Changes of leader that this member saw in the last hour; at most 100.", readers.leader_changes_last_hour),
     Family("etcdkit_proposals_retried_total", "counter", "Proposals that were lost, for example in a leader change, and were retried.", lambda s: s.raft_loop.proposals_retried),
+    Family("etcdkit_compaction_inflight", "gauge", "1 until the size in use shows the whole effect of all compactions, else 0.", lambda s: int(s.upkeep.compactions.is_running)),
     Family("etcdkit_disk_free_bytes", "gauge", "Free space on the disk of the store.", lambda s: s.metrics.disk_free_bytes),
     Family("etcdkit_defrag_needed_bytes", "gauge", "Free space that a defragmentation needs now; 0 if the free space is unknown.", lambda s: s.metrics.defrag_needed_bytes),
     Family("etcdkit_memory_budget_bytes", "gauge", "Memory budget for requests and responses.", lambda s: s.budget.total_bytes),
