@@ -35,7 +35,7 @@ from etcdkit.client.core.token import Token
 from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors, method
 from etcdkit.client.rpc.aio_pool import CANCELLATION, AsyncConnection, AsyncPool
-from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
+from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
@@ -245,13 +245,13 @@ class AsyncCaller:
         if self._report is not None:
             self._report(attempts, error)
 
-    def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None:
+    def note_failure(self, connection: AsyncConnection, error: EtcdError, *, is_brief: bool = False) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
         if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error):
             self.health.note_failure(connection.place, error)
         if kind is Failure.TIMED_OUT:
-            connection.doubt()
+            connection.doubt(is_brief=is_brief)
 
     def note_cancelled(self, connection: AsyncConnection) -> None:
         """As after a timeout: a caller that always cancels first must not stay on a member that hangs."""
@@ -302,6 +302,7 @@ class AsyncCaller:
             raise
         metadata = call_metadata(token, needs_leader=attempts.needs_leader)
         remaining = None if deadline is None else deadline - monotonic()
+        is_brief = remaining is not None and remaining < ANSWER_SECONDS
         patience = inf
         if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
             most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
@@ -313,7 +314,7 @@ class AsyncCaller:
                 call = await connection.channel.begin(target.path, body, deadline, metadata)
                 answer = unary_result(call.stream) if await call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            self.note_failure(connection, error)
+            self.note_failure(connection, error, is_brief=is_brief)
             self._login.note_failure(token, classify(error), monotonic())
             raise
         except CANCELLATION:
@@ -325,7 +326,7 @@ class AsyncCaller:
             attempts.note_hedged()
             read = AsyncHedgedRead(self, pool, target.path, body, deadline, patience)
             try:
-                answer = await read.finish(connection, call, metadata)
+                answer = await read.finish(connection, call, metadata, is_brief)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise

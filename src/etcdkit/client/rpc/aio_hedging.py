@@ -28,7 +28,7 @@ PAUSE_SECONDS: Final = 0.1
 class Members(Protocol):
     health: Health
 
-    def note_failure(self, connection: AsyncConnection, error: EtcdError) -> None: ...
+    def note_failure(self, connection: AsyncConnection, error: EtcdError, *, is_brief: bool = False) -> None: ...
 
 
 class AsyncHedgedRead:
@@ -47,7 +47,7 @@ class AsyncHedgedRead:
         self._calls: dict[AsyncConnection, ClientCall] = {}  # in the order of their starts
         self._ask_at = 0.0
 
-    async def finish(self, connection: AsyncConnection, call: ClientCall, metadata: Metadata) -> bytes:
+    async def finish(self, connection: AsyncConnection, call: ClientCall, metadata: Metadata, is_brief: bool) -> bytes:
         """Return the first answer. Raise EtcdError for a refusal, or if all calls have failed."""
         self._calls[connection] = call
         log_retry(self._path, errors.wait_error(None, [connection.endpoint]))
@@ -56,7 +56,8 @@ class AsyncHedgedRead:
                 if self._ask_at <= monotonic() < self._end:
                     await self._ask_another(connection.place, metadata)
                 for asked, running in list(self._calls.items()):
-                    if await running.wait(monotonic() + TURN_SECONDS) and (answer := self._take(asked)) is not None:
+                    is_over = await running.wait(monotonic() + TURN_SECONDS)
+                    if is_over and (answer := self._take(asked, is_brief)) is not None:
                         return answer
         finally:
             for running in self._calls.values():
@@ -72,13 +73,13 @@ class AsyncHedgedRead:
             except EtcdError as error:
                 self._client.note_failure(found, error)
 
-    def _take(self, connection: AsyncConnection) -> bytes | None:
+    def _take(self, connection: AsyncConnection, is_brief: bool) -> bytes | None:
         """Return the answer of a call that is over; None if it has failed and others may still answer."""
         earlier = list(self._calls)[: list(self._calls).index(connection)]
         try:
             answer = unary_result(self._calls.pop(connection).stream)
         except EtcdError as error:
-            self._client.note_failure(connection, error)
+            self._client.note_failure(connection, error, is_brief=is_brief)
             if self._calls and classify(error) in MEMBER_FAULTS:
                 self._ask_at = min(self._ask_at, monotonic() + PAUSE_SECONDS)
                 return None

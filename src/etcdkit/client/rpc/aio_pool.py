@@ -92,9 +92,13 @@ class AsyncConnection:
         for channel in (self.channel, *self._overflow):
             channel.drop_if_idle()
 
-    def doubt(self, *, is_cancelled: bool = False) -> None:
-        """A call has ended without an answer: the server may hang, so it must answer a ping."""
-        self.channel.check_alive(CANCELLED_ANSWER_SECONDS if is_cancelled else ANSWER_SECONDS)
+    def doubt(self, *, is_cancelled: bool = False, is_brief: bool = False) -> None:
+        """A call has ended without an answer: the server may hang, so it must answer a ping.
+
+        `is_brief`: its timeout was below ANSWER_SECONDS. One such timeout says as little as a cancellation.
+        """
+        is_weak_sign = is_cancelled or (is_brief and not self.channel.is_being_checked)
+        self.channel.check_alive(CANCELLED_ANSWER_SECONDS if is_weak_sign else ANSWER_SECONDS)
 
     async def connect(self) -> None:
         """Connect unless connected; raises EtcdError with the text of Go's dialer."""

@@ -35,7 +35,7 @@ from etcdkit.client.core.failure import MEMBER_FAULTS, Failure, classify, is_rou
 from etcdkit.client.core.token import Token
 from etcdkit.client.log import log_retry
 from etcdkit.client.rpc import errors, method
-from etcdkit.client.rpc.dialing import DIAL_SECONDS_DEFAULT, Dialing
+from etcdkit.client.rpc.dialing import ANSWER_SECONDS, DIAL_SECONDS_DEFAULT, Dialing
 from etcdkit.client.rpc.endpoint import Endpoint
 from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
@@ -235,13 +235,13 @@ class Caller:
         if self._report is not None:
             self._report(attempts, error)
 
-    def note_failure(self, connection: Connection, error: EtcdError) -> None:
+    def note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
         if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error):
             self.health.note_failure(connection.place, error)
         if kind is Failure.TIMED_OUT:
-            connection.doubt()
+            connection.doubt(is_brief=is_brief)
 
     def note_cancelled(self, connection: Connection) -> None:
         """As after a timeout: a caller that always cancels first must not stay on a member that hangs."""
@@ -286,6 +286,7 @@ class Caller:
             raise
         metadata = call_metadata(token, needs_leader=attempts.needs_leader)
         remaining = None if deadline is None else deadline - monotonic()
+        is_brief = remaining is not None and remaining < ANSWER_SECONDS
         patience = inf
         if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
             most = self.patience_seconds * (LOGIN_PATIENCE_FACTOR if is_login else 1)
@@ -297,7 +298,7 @@ class Caller:
                 call = connection.channel.begin(target.path, body, deadline, metadata)
                 answer = unary_result(call.stream) if call.wait(monotonic() + patience) else None
         except EtcdError as error:
-            self.note_failure(connection, error)
+            self.note_failure(connection, error, is_brief=is_brief)
             self._login.note_failure(token, classify(error), monotonic())
             raise
         except CANCELLATION:
@@ -309,7 +310,7 @@ class Caller:
             attempts.note_hedged()
             read = HedgedRead(self, pool, target.path, body, deadline, patience)
             try:
-                answer = read.finish(connection, call, metadata)
+                answer = read.finish(connection, call, metadata, is_brief)
             except EtcdError as error:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise

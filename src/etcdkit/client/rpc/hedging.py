@@ -29,7 +29,7 @@ PAUSE_SECONDS: Final = 0.1
 class Members(Protocol):
     health: Health
 
-    def note_failure(self, connection: Connection, error: EtcdError) -> None: ...
+    def note_failure(self, connection: Connection, error: EtcdError, *, is_brief: bool = False) -> None: ...
 
 
 class HedgedRead:
@@ -48,7 +48,7 @@ class HedgedRead:
         self._calls: dict[Connection, BlockingCall] = {}  # in the order of their starts
         self._ask_at = 0.0
 
-    def finish(self, connection: Connection, call: BlockingCall, metadata: Metadata) -> bytes:
+    def finish(self, connection: Connection, call: BlockingCall, metadata: Metadata, is_brief: bool) -> bytes:
         """Return the first answer. Raise EtcdError for a refusal, or if all calls have failed."""
         self._calls[connection] = call
         log_retry(self._path, errors.wait_error(None, [connection.endpoint]))
@@ -57,7 +57,8 @@ class HedgedRead:
                 if self._ask_at <= monotonic() < self._end:
                     self._ask_another(connection.place, metadata)
                 for asked, running in list(self._calls.items()):
-                    if running.wait(monotonic() + TURN_SECONDS) and (answer := self._take(asked)) is not None:
+                    is_over = running.wait(monotonic() + TURN_SECONDS)
+                    if is_over and (answer := self._take(asked, is_brief)) is not None:
                         return answer
         finally:
             for running in self._calls.values():
@@ -73,13 +74,13 @@ class HedgedRead:
             except EtcdError as error:
                 self._client.note_failure(found, error)
 
-    def _take(self, connection: Connection) -> bytes | None:
+    def _take(self, connection: Connection, is_brief: bool) -> bytes | None:
         """Return the answer of a call that is over; None if it has failed and others may still answer."""
         earlier = list(self._calls)[: list(self._calls).index(connection)]
         try:
             answer = unary_result(self._calls.pop(connection).stream)
         except EtcdError as error:
-            self._client.note_failure(connection, error)
+            self._client.note_failure(connection, error, is_brief=is_brief)
             if self._calls and classify(error) in MEMBER_FAULTS:
                 self._ask_at = min(self._ask_at, monotonic() + PAUSE_SECONDS)
                 return None

@@ -46,7 +46,7 @@ class Connection:
             response_bytes_max=dialing.response_bytes_max,
         )
 
-    def doubt(self, *, is_cancelled: bool = False) -> None:
+    def doubt(self, *, is_cancelled: bool = False, is_brief: bool = False) -> None:
         """A call has ended without an answer: the server may hang, so it must answer a ping before the next call."""
         self._is_doubtful = True
 

@@ -247,6 +247,10 @@ class Channel:
     def is_connected(self) -> bool:
         return self._session is not None and self._session.alive and not self._session.draining
 
+    @property
+    def is_being_checked(self) -> bool:
+        return any(session is self._session for session, _ in self._checks)
+
     async def connect(self, deadline: float | None = None) -> Http2Session:
         """Connect now, unless connected (otherwise the first call does). Raises EtcdError with code UNAVAILABLE."""
         if self._session is not None and self.is_connected:

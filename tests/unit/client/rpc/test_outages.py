@@ -312,6 +312,27 @@ def test_a_hung_member_is_left_however_the_call_ends(member, monkeypatch, http2,
     assert well.requests == 4
 
 
+@pytest.mark.usefixtures("in_order")
+@pytest.mark.parametrize("endpoints", [1, 2])
+@pytest.mark.parametrize(("timeouts", "is_dropped"), [([0.2], False), ([0.2, 0.2], True), ([1.0], True)])
+def test_one_brief_timeout_does_not_fail_the_other_calls(monkeypatch, endpoints, timeouts, is_dropped):
+    async def scenario(paused):
+        async with AsyncRpcClient([paused] * endpoints) as client:
+            channel = (await client.pool.dial(0, None)).channel
+            monkeypatch.setattr(type(client.health), "next", lambda _: 0)
+            write = await channel.begin(method.KV_PUT.path, b"", None, ())
+            for timeout in timeouts:
+                with pytest.raises(EtcdError, match="deadline exceeded"):
+                    await client.call(method.KV_RANGE, rpc.RangeRequest(key=b"a"), timeout)
+            assert await write.wait(time.monotonic() + (PATIENCE_SECONDS if is_dropped else 0.4)) == is_dropped
+
+    for module, seconds in (("aio_caller", 0.25), ("aio_pool", 0.05)):
+        monkeypatch.setattr(f"etcdkit.client.rpc.{module}.ANSWER_SECONDS", seconds)
+    monkeypatch.setattr("etcdkit.client.rpc.aio_pool.CANCELLED_ANSWER_SECONDS", 2 * PATIENCE_SECONDS)
+    with silent_server(wire.frame(wire.SETTINGS, 0, 0, b"")) as paused:
+        asyncio.run(scenario(paused))
+
+
 def without_leader(call):
     """As a member does: it holds a request, unless that asks for a leader."""
     if call.metadata(b"hasleader") == b"true":
