@@ -30,11 +30,11 @@ class Intended:
     reason: str
 
 
-REPACKING = "A defragmentation repacks each record. Copying pages was faster, but left half-empty pages."
+IN_TURN = "Both at once, or a compaction in large commits, can fill a small disk and stop the member."
 ELECTION = "An election on such disks is slow. But the frozen leader renewed no lease, so clients lost their locks."
 INTENDED_WAITS = [
-    Intended("0.[45].*", "maintenance/defragmentation+*", "during: * task", 30, REPACKING),
-    Intended("0.[45].*", "maintenance/*+defragmentation/*", "during: second task", 30, REPACKING),
+    Intended("0.[45].*", "maintenance/defragmentation+compaction/*", "during: second task", 30, IN_TURN),
+    Intended("0.[45].*", "maintenance/compaction+defragmentation/little-room", "during: second task", 30, IN_TURN),
     Intended("0.[45].0", "leader/frozen/disks-1500ms", "during: put", 20, ELECTION),
     Intended("0.[45].0", "leader/frozen/disks-1500ms", "during: read*", 20, ELECTION),
 ]
