@@ -42,7 +42,7 @@ EXCLUSIVE: Final = frozenset({Task.COMPACTION, Task.DEFRAGMENTATION})
 MAP_READERS: Final = frozenset({Task.HASH, Task.SCRUB})
 
 # A compaction waits for older snapshots and hashes, because they keep LMDB from reusing pages. After this time in all,
-# it lets a waiting defragmentation go first.
+# it lets a waiting defragmentation go first. For a waiting client, it goes on if the store may grow.
 COMPACTION_YIELD_SECONDS: Final = 2.0
 # After this time in all, it goes on if the store may grow. A slow snapshot is spooled by then (export.py).
 COMPACTION_PATIENCE_SECONDS: Final = 30.0

@@ -122,8 +122,7 @@ class CompactionRunner:
         """Run one compaction. Return False if it gives way to a defragmentation before its end. Raise OSError."""
         pinned_seconds = 0.0
         while self._store.is_compacting and self._store.compaction.revision == revision:
-            # A waiting defragmentation replaces the file anyway, and its client may time out during many small commits.
-            if await self._step(may_grow=self._is_awaited() or pinned_seconds >= COMPACTION_PATIENCE_SECONDS):
+            if await self._step(may_grow=self._may_grow(pinned_seconds)):
                 continue
             if not self._backend.are_deletions_committed():
                 await self._wait_committed()
@@ -133,6 +132,12 @@ class CompactionRunner:
                 pinned_seconds += SLOW_POLL_SECONDS
                 await asyncio.sleep(SLOW_POLL_SECONDS)
         return True
+
+    def _may_grow(self, pinned_seconds: float) -> bool:
+        """A client that waits may time out behind a reader, or during many small commits."""
+        if self._is_awaited():  # the defragmentation replaces the file anyway
+            return True
+        return pinned_seconds >= (COMPACTION_YIELD_SECONDS if self._waiting else COMPACTION_PATIENCE_SECONDS)
 
     async def _step(self, *, may_grow: bool) -> bool:
         """Run one slice and its pause. Return False if the backend takes no deletions now."""

@@ -123,8 +123,24 @@ def test_a_compaction_waits_for_an_older_reader_instead_of_growing_the_file(tmp_
                 await wait_stalled(member)
                 assert member.store.is_compacting
             member.raft_loop.schedule()
-            await member.upkeep.compactions.wait_finished()
+            await until(lambda: not member.upkeep.compactions.is_running)
             assert member.backend.size_bytes() - filled <= 2 * MIB
+
+    run(scenario())
+
+
+def test_a_physical_compaction_does_not_wait_long_for_a_paused_backup(tmp_path, monkeypatch):
+    monkeypatch.setattr(compaction_runner, "COMPACTION_PATIENCE_SECONDS", float("inf"))
+    monkeypatch.setattr(compaction_runner, "COMPACTION_YIELD_SECONDS", 0.1)
+
+    async def scenario():
+        async with aged_member(tmp_path) as member:
+            with closing(await open_hash(member)):  # unlike a snapshot, it is never spooled
+                await request_compaction(member)
+                await wait_stalled(member)
+                assert member.store.is_compacting
+                await member.upkeep.compactions.wait_finished()
+                assert not member.store.is_compacting
 
     run(scenario())
 
