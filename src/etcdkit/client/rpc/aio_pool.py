@@ -97,8 +97,10 @@ class AsyncConnection:
 
         `is_brief`: its timeout was below ANSWER_SECONDS. One such timeout says as little as a cancellation.
         """
-        is_weak_sign = is_cancelled or (is_brief and not self.channel.is_being_checked)
-        self.channel.check_alive(CANCELLED_ANSWER_SECONDS if is_weak_sign else ANSWER_SECONDS)
+        if is_cancelled or (is_brief and not self.channel.is_being_checked):
+            self.channel.check_alive(CANCELLED_ANSWER_SECONDS, spares_calls=True)
+        else:
+            self.channel.check_alive(ANSWER_SECONDS)
 
     async def connect(self) -> None:
         """Connect unless connected; raises EtcdError with the text of Go's dialer."""

@@ -297,17 +297,22 @@ class Channel:
         if not self._has_wake_timer:
             self._wake()
 
-    def check_alive(self, seconds: float) -> None:
-        """Ping the server, if connected; close the connection if nothing comes back in time."""
+    def check_alive(self, seconds: float, *, spares_calls: bool = False) -> None:
+        """Ping the server, if connected; close the connection if nothing comes back in time.
+
+        With `spares_calls`, a connection with open calls gets no extra ping. Their timeouts and the keepalive decide.
+        """
         session = self._session
         if session is None or not session.alive or (session, seconds) in self._checks:
             return
         health = None
-        with suppress(ConnectionError):  # it takes no new calls
-            health = session.request(HEALTH_PATH, (), ClientCall(self), b"", monotonic() + seconds)
+        session.flush()  # a cancelled call is open until its reset is sent
+        if not (spares_calls and session.open_streams):
+            with suppress(ConnectionError):  # it takes no new calls
+                health = session.request(HEALTH_PATH, (), ClientCall(self), b"", monotonic() + seconds)
+            ping_now(session.endpoint)
+            session.flush()
         self._checks[session, seconds] = health
-        ping_now(session.endpoint)
-        session.flush()
         # Two timers: if the loop was blocked, it reads the answer between them.
         loop = asyncio.get_running_loop()
         loop.call_later(seconds, lambda: loop.call_later(WAKE_SECONDS, self._end_check, session, seconds))

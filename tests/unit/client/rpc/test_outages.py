@@ -333,6 +333,24 @@ def test_one_brief_timeout_does_not_fail_the_other_calls(monkeypatch, endpoints,
         asyncio.run(scenario(paused))
 
 
+def test_a_cancellation_does_not_fail_the_other_calls(monkeypatch, http2):
+    async def scenario(paused):
+        async with AsyncRpcClient([paused], command_timeout=PATIENCE_SECONDS) as client:
+            connection = await client.pool.dial(0, None)
+            write = await connection.channel.begin(method.KV_PUT.path, b"", None, ())
+            connection.doubt(is_cancelled=True)
+            await until(lambda: not connection.channel.is_being_checked)
+            assert connection.channel.is_connected
+
+            write.cancel()
+            connection.doubt(is_cancelled=True)
+            await until(lambda: not connection.channel.is_connected)
+
+    monkeypatch.setattr("etcdkit.client.rpc.aio_pool.CANCELLED_ANSWER_SECONDS", 0.05)
+    with silent_server(wire.frame(wire.SETTINGS, 0, 0, b"")) as paused:
+        asyncio.run(scenario(paused))
+
+
 def without_leader(call):
     """As a member does: it holds a request, unless that asks for a leader."""
     if call.metadata(b"hasleader") == b"true":
