@@ -35,6 +35,7 @@ NOT_RUN: Final = {
     "podman build ": "needs a container engine; `make deploy-test` builds and runs the image with buildah",
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
+    "$ make compare ": "needs the checkout, and runs for minutes; tests/compare runs a sample",
 }
 
 
