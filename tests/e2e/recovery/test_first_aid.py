@@ -143,7 +143,7 @@ def shorten_log(member: Path) -> None:
     shutil.rmtree(data_dir.wal)
     wal = Wal.create(str(data_dir.wal), contents.metadata)
     wal.persist(wal.encode_snapshot(start))
-    wal.persist(wal.encode(contents.entries, contents.hard_state))
+    wal.persist(wal.encode(list(contents.entries), contents.hard_state))
     wal.close()
     damage.cut_off_unused_space(member)
 
