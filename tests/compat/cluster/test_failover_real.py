@@ -130,7 +130,8 @@ def test_logins_locks_and_leases_outlive_a_leader_that_hangs(tmp_path):
         with cluster.client(follower) as client, ThreadPoolExecutor() as pool:
             lease = client.lease.grant(600).ID
             with leader.running.paused():
-                lock = pool.submit(cluster.ctl, "lock", "name", "echo", "held", at=follower)
+                # The login gets only the dial timeout. An election can exceed its default; a lost login takes 7 s.
+                lock = pool.submit(cluster.ctl, "--dial-timeout=6s", "lock", "name", "echo", "held", at=follower)
                 assert client.lease.time_to_live(lease).grantedTTL == 600
                 assert lock.result().strip() == "held"
 

@@ -74,7 +74,8 @@ def test_traced_calls_keep_their_permissions_and_audit_lines(tmp_path):
     *inner, lock = collector.spans(1)
     assert lock.name == "v3lockpb.Lock/Lock" and "txn" in [span.name for span in inner]
     assert {span.parent_span_id for span in inner} == {lock.span_id}
-    assert attributes_of(collector.spans(2)[-1])["rpc.response.status_code"] == "INVALID_ARGUMENT"
+    [refused] = [span for span in collector.spans(2) if span.name == "etcdserverpb.KV/Range"]
+    assert attributes_of(refused)["rpc.response.status_code"] == "INVALID_ARGUMENT"
     assert "Authenticate" in str(collector.batches) and "secret" not in str(collector.batches)
     lines = {line["method"]: line for line in map(json.loads, audit.read_text().splitlines())}
     assert (lines["KV/Txn"]["for"], lines["KV/Put"]["user"]) == ("Lock/Lock", "root")
