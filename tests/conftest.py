@@ -56,6 +56,13 @@ def stop_passing_on_ignored(number: signal.Signals) -> None:
         signal.signal(number, lambda *_: None)
 
 
+@pytest.fixture(autouse=True)
+def reset_shared_server(request: pytest.FixtureRequest) -> None:
+    """Only the fixture `etcd` resets `etcd_server`, on which an earlier test may have enabled authentication."""
+    if "etcd_server" in request.fixturenames:
+        request.getfixturevalue("etcd")
+
+
 @pytest.fixture(params=["nghttp2", "h2"])
 def http2(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Run the test with each HTTP/2 implementation of the client."""

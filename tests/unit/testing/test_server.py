@@ -42,9 +42,10 @@ def test_tls_and_a_password_protect_a_server() -> None:
         assert Path(server.ca).exists()
 
 
-def test_a_server_takes_little_space(etcd_server: EtcdServer) -> None:
-    folder = etcd_server._folder
-    assert folder is not None
-    used = subprocess.run(["du", "-sk", folder.name], capture_output=True, text=True, check=True).stdout
+def test_a_server_takes_little_space() -> None:
+    with EtcdServer() as server:
+        folder = server._folder
+        assert folder is not None
+        used = subprocess.run(["du", "-sk", folder.name], capture_output=True, text=True, check=True).stdout
 
     assert int(used.split()[0]) < 2_000
