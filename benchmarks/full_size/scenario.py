@@ -24,7 +24,7 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
 
 LONGEST_UPDATE_TARGET: Final = 0.07
-REPAIR_TARGET: Final = 1.3
+REPAIR_TARGET: Final = 1.2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -68,6 +68,7 @@ class RepairingCluster(SimulatedCluster):
             message, export = await export_state(donor.server, member, is_native=True)
             with closing(export):
                 assert isinstance(export.job, VirtualExport)
+                donor.server.snapshots.note_donated(message, export.size)
                 seconds = self.rng.choice((0.001, 0.2))
                 self.schedule.call_later(seconds, self._receive, attempt, message, export.job.tables)
 

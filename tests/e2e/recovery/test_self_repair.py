@@ -90,6 +90,24 @@ def test_a_running_member_exits_and_comes_back_with_its_id(tmp_path):
         assert [count_repairs(each) for each in cluster.members] == [1, 0, 0]
 
 
+def test_writes_during_a_repair_cause_no_second_snapshot(tmp_path):
+    with start_cluster(tmp_path, flags=["--experimental-snapshot-catchup-entries=5"], steady=True) as cluster:
+        leader = cluster.leader()
+        member = next(each for each in cluster.members if each is not leader)
+        put_keys(cluster, member, "key")
+        break_store(member)
+        put_keys(cluster, leader, "key")
+        start_until(member, INSTALLED)
+        member.kill()  # a large store needs as long for its start
+        snapshots = leader.count("sending merged snapshot")
+        put_keys(cluster, leader, "later", 150)
+
+        member.start()
+
+        check_same_keys(cluster, 175)
+        assert leader.count("sending merged snapshot") == snapshots
+
+
 def test_a_store_that_crashes_lmdb_is_repaired(tmp_path):
     with start_cluster(tmp_path, 1) as cluster:
         [member] = cluster.members

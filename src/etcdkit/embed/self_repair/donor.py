@@ -133,13 +133,18 @@ class Donor:
         log_info(server.log, "self-repair: sending a snapshot to a peer", to=to)
         try:
             async with server.schedule.admit(Task.REPAIR_SNAPSHOT):
-                message, export = await export_state(server, self._sending_to, is_native=is_native)
-                with closing(export):
-                    world = server.peers.network.world
-                    await post_snapshot(
-                        world, parse_url(url), REPAIR_PATH, message, export, headers=[(NONCE_HEADER, nonce)]
-                    )
+                await self._transfer(url, nonce, is_native=is_native)
         except (JobError, OSError, PeerFailure) as error:
             log_warn(server.log, "self-repair: failed to send a snapshot to a peer", to=to, error=str(error))
         finally:
             self._sending_to = 0
+
+    async def _transfer(self, url: str, nonce: str, *, is_native: bool) -> None:
+        """Keep the log, or the repaired member of a busy cluster would need a second snapshot at once."""
+        snapshots, world = self._server.snapshots, self._server.peers.network.world
+        headers = [(NONCE_HEADER, nonce)]
+        with snapshots.keeping_log():
+            message, export = await export_state(self._server, self._sending_to, is_native=is_native)
+            with closing(export):
+                await post_snapshot(world, parse_url(url), REPAIR_PATH, message, export, headers=headers)
+            snapshots.note_donated(message, export.size)

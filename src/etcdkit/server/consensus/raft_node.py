@@ -202,6 +202,14 @@ class RaftNode:
         if progress is not None and progress.pending_snapshot:
             progress.become_snapshot(max(index, progress.pending_snapshot))
 
+    def probe_after(self, member_id: int, index: int) -> None:
+        """A peer has got a snapshot that raft did not ask for. If it does not install that, it rejects the probe."""
+        assert index <= self.committed_index
+        progress = self._raft.tracker.progress.get(member_id)
+        if self.is_leader and progress is not None and not progress.pending_snapshot and progress.match < index:
+            progress.become_snapshot(index)
+            progress.become_probe()
+
     def report_snapshot(self, member_id: int, ok: bool) -> None:
         """A snapshot was sent to a peer, or sending it failed."""
         self._node.report_snapshot(member_id, ok)

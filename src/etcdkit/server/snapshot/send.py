@@ -18,7 +18,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import Final, NamedTuple, Protocol
 
 from etcdkit.base.ids import format_id
@@ -130,12 +130,30 @@ class SnapshotSender:
         """Export and send a snapshot; return once the follower has received it, or sending has failed."""
         if pause := RETRY_SECONDS[min(self._refusals[message.to], len(RETRY_SECONDS) - 1)]:
             await asyncio.sleep(pause)
-        self.in_flight += 1
-        try:
+        with self.keeping_log():
             async with self._schedule.admit(Task.FOLLOWER_SNAPSHOT):
                 await self._send(message)
+
+    @contextmanager
+    def keeping_log(self) -> Iterator[None]:
+        """Keep the log during an export and its transfer."""
+        self.in_flight += 1
+        try:
+            yield
         finally:
             self.in_flight -= 1
+
+    def note_donated(self, message: Message, size_bytes: int) -> None:
+        """A member has received this snapshot for its repair. Let it continue with the log, too."""
+        assert message.snapshot is not None
+        self._raft.probe_after(message.to, message.snapshot.index)
+        self._note_received(message, size_bytes)
+
+    def _note_received(self, message: Message, size_bytes: int) -> None:
+        """Keep the log while the receiver of this snapshot installs it and catches up."""
+        assert message.snapshot is not None
+        seconds = CATCH_UP_SECONDS + size_bytes / INSTALL_BYTES_PER_SECOND
+        self._received[message.to] = _Received(message.snapshot.index, self._clock(), seconds)
 
     async def _send(self, message: Message) -> None:
         try:
@@ -210,6 +228,5 @@ class SnapshotSender:
             self._refusals[message.to] += 1
         else:
             del self._refusals[message.to]
-            seconds = CATCH_UP_SECONDS + export.size / INSTALL_BYTES_PER_SECOND
-            self._received[message.to] = _Received(message.snapshot.index, self._clock(), seconds)
+            self._note_received(message, export.size)
             log_info(self._log, "sent merged snapshot", **fields)

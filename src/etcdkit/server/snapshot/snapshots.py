@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Final
 
 from etcdkit.base.tasks import TaskOwner
@@ -128,6 +129,14 @@ class Snapshots:
     async def export(self, message: Message, *, is_native: bool) -> ExportStream:
         """See `SnapshotSender.export`."""
         return await self._sender.export(message, is_native=is_native)
+
+    def keeping_log(self) -> AbstractContextManager[None]:
+        """See `SnapshotSender.keeping_log`."""
+        return self._sender.keeping_log()
+
+    def note_donated(self, message: Message, size_bytes: int) -> None:
+        """See `SnapshotSender.note_donated`."""
+        self._sender.note_donated(message, size_bytes)
 
     def purge(self) -> None:
         """Remove the oldest files beyond --max-wals and --max-snapshots."""
