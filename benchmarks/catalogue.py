@@ -24,6 +24,7 @@ from benchmarks.secured import OverTls, WithTokens
 from benchmarks.starts import Starts
 from benchmarks.stores import ManyKeys, MemoryAfterPuts
 from benchmarks.storms import STORMS
+from benchmarks.tool_loads import TOOL_LOADS
 from benchmarks.v2 import V2Calls, V2Wakes
 from benchmarks.watches import FanOut
 
@@ -286,6 +287,7 @@ ON_REQUEST: Final[tuple[Scenario, ...]] = (
     Fleet(),
     KeepAlives(),
     *STORMS,
+    *TOOL_LOADS,
 )
 ALL: Final = (*SCENARIOS, *ON_REQUEST)
 

@@ -105,8 +105,7 @@ class Storm:
         )
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
-        if not TOOL.exists():
-            raise BenchError(f"{TOOL} is missing: tools/build_benchmark.sh builds it, with Go")
+        check_tool()
         with bench.fresh_folder() as folder, ExitStack() as running:
             limits = [running.enter_context(memory_limit(LIMIT_MIB << 20)) for _ in range(3)]
             launchers = [limit.launcher for limit in limits]
@@ -152,6 +151,11 @@ class Storm:
             raise BenchError(f"the tool ended with {tool.returncode}: {output.read_text()[-300:]}")
         failed = None if self.hangs else count_failed(output.read_text(), total)
         return {"time": Sample(value=time.monotonic() - began, failed=failed), **bystander.samples()}
+
+
+def check_tool() -> None:
+    if not TOOL.exists():
+        raise BenchError(f"{TOOL} is missing: tools/build_benchmark.sh builds it, with Go")
 
 
 def _fill(cluster: Cluster, count: int) -> None:
