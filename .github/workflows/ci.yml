@@ -37,11 +37,6 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 22
-      - name: Install the newest Python, for make test-newest
-        run: |
-          pip install uv
-          uv python install --no-bin 3.14
-          dirname "$(uv python find --managed-python 3.14)" >>"$GITHUB_PATH"
       - name: Let git read the checkout, which another user owns
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Fail without namespaces, instead of skipping their tests

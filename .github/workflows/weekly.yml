@@ -17,12 +17,14 @@ jobs:
       matrix:
         # Not `attacks` and `bench`: they measure times, and need a machine of their own.
         target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
-                 damage, damage-cluster, deploy-test, soak]
+                 damage, damage-cluster, deploy-test, soak, test-lowest, test-newest]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:  # as in ci.yml
       image: python:3.11-bookworm
       options: --privileged --init
+    env:
+      PYTHON: python3.11
     steps:
       - uses: actions/checkout@v6
         with:
@@ -32,6 +34,17 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - if: matrix.target == 'soak' || matrix.target == 'client-campaign' || matrix.target == 'deploy-test'
+        uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - name: Install the newest Python
+        if: matrix.target == 'test-newest'
+        run: |
+          pip install uv
+          uv python install --no-bin 3.14
+          dirname "$(uv python find --managed-python 3.14)" >>"$GITHUB_PATH"
       - name: Fail without namespaces, instead of skipping their tests
         run: unshare --user --map-root-user --net --mount true
       # FIRST gives the simulator new seeds each week.
