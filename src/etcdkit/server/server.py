@@ -25,10 +25,11 @@ import asyncio
 from collections import deque
 from typing import Final
 
-from etcdkit.base.ids import RequestIdGenerator, format_id
+from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved
 from etcdkit.base.isolation import isolated
 from etcdkit.base.log import log_error, log_info, log_warn, named
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb.raft_values import Entry
 from etcdkit.raft.config import RaftConfig
@@ -303,6 +304,7 @@ class Server:
             progress_interval_seconds=settings.progress_notify_seconds,
             random=environment.random,
             get_term=lambda: self.raft.term,
+            backlog_bytes_max=self.budget.backlog_bytes_max,
         )
         self.state.applier.pause_slices_while(self.watches.has_unsent_revisions)
 

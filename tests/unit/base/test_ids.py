@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdkit.base.ids import RequestIdGenerator, compute_cluster_id, compute_member_id, format_id
+from etcdkit.base.ids import compute_cluster_id, compute_member_id, format_id
+from etcdkit.base.request_ids import RequestIdGenerator
 
 URL = "http://127.0.0.1:23480"
 

@@ -98,7 +98,7 @@ class AuthApi:
     async def _propose_hashed(self, call: Call, kind: int, request: Any, password: bytes) -> bytes:
         request.hashedPassword = base64.b64encode(await self._passwords.hash(password, call))
         self._dispatcher.note_proposal(call, request)
-        answer = await self._service.call(kind, request, auth_info_of(call), lambda: not call.closed)
+        answer = await self._service.call_for_client(kind, request, auth_info_of(call), lambda: not call.closed)
         return self._header.complete(answer)
 
     # -- login
@@ -116,7 +116,7 @@ class AuthApi:
                 name=name, simple_token=self._auth.tokens.make_prefix()
             )
             self._dispatcher.note_proposal(call, request)
-            answer = await self._service.call(kinds.AUTHENTICATE, request, is_wanted=lambda: not call.closed)
+            answer = await self._service.call_for_client(kinds.AUTHENTICATE, request, None, lambda: not call.closed)
             if revision == self._auth.revision:
                 return self._header.complete(answer)
             log_info(self._log, "revision when password checked became stale; retrying")

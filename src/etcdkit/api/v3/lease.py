@@ -10,7 +10,7 @@ from typing import Protocol
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import AuthOldRevision, LeaseNotFound
-from etcdkit.base.ids import RequestIdGenerator
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.checks import Permissions
 from etcdkit.state.lease.lessor import Lessor

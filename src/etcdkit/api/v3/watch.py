@@ -35,6 +35,7 @@ from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
 from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.pool import Account
 from etcdkit.transport.grpc.call import Call
 
 # grpc-go's text for the most common invalid message, one that ends early.
@@ -91,6 +92,7 @@ class WatchApi:
         self._active: dict[WatchCall, None] = {}  # those that are not blocked
         self._granted: dict[WatchCall, int] = {}  # with the steps that are left
         self._is_step_due = False
+        self._backlog = Account(budget.streams, "")
 
     def open(self, call: Call) -> WatchCall:
         """Open a watch call; the StreamMethod of Watch."""
@@ -172,6 +174,7 @@ class WatchApi:
             self._watches.close_stream(handler.stream_id)
             self._active.pop(handler, None)
             self._release(handler)
+            self._charge_backlog()
 
     def _fail(self, handler: WatchCall, code: int, text: str) -> None:
         self.closed(handler)
@@ -195,8 +198,12 @@ class WatchApi:
                 self._release(handler)
                 self._block(handler)
                 handler.call.pause_reading()
+        self._charge_backlog()
         if watches.has_work:
             self._step_soon()
+
+    def _charge_backlog(self) -> None:
+        self._backlog.add(self._watches.backlog_bytes - self._backlog.used_bytes)
 
     def _step_soon(self) -> None:
         if not self._is_step_due:

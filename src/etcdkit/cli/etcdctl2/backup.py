@@ -28,8 +28,8 @@ from typing import Final
 
 from etcdkit.base.folders import keeping_owner, removing_on_failure
 from etcdkit.base.go_text import quote_text
-from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.invariant import InvariantError, StorageError
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import etcdserver_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, ConfState, Entry, HardState, Snapshot
 from etcdkit.raft.sizes import entry_size

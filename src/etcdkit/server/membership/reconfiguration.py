@@ -27,8 +27,9 @@ from etcdkit.base.errors import (
     TimeoutWaitAppliedIndex,
     Unhealthy,
 )
-from etcdkit.base.ids import RequestIdGenerator, compute_member_id, format_id
+from etcdkit.base.ids import compute_member_id, format_id
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.server.consensus.loop import RaftLoop

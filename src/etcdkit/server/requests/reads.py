@@ -14,8 +14,8 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import AuthOldRevision, Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
-from etcdkit.base.ids import RequestIdGenerator
 from etcdkit.base.isolation import report_failure
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.metrics.histogram import observe_child

@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, NoSpace, RequestTooLarge, RequestTooManyRequests, Stopped
-from etcdkit.base.ids import RequestIdGenerator
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop
@@ -81,7 +81,6 @@ class Service:
         self._prefers_revocations = prefers_revocations
         self._permissions = permissions
         self._encoder = InternalEncoder()
-        self._encode = self._encoder.encode
         self._waiting = waiting
         # For the requests between two calls of `expire`: (earliest arrival, deadline, newest request id), oldest first.
         self._deadlines: list[tuple[float, float, int]] = []
@@ -95,8 +94,13 @@ class Service:
 
     def submit(self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None = None) -> None:
         """Propose a request; `body` is its serialized form. The answer, or an error, is delivered with `call_id`."""
-        is_exempt = call_id <= NO_CALL or self._responses.is_stopped or self._is_preferred(kind)
-        if is_exempt or self._admission.maybe_admit(call_id, len(body)):
+        if call_id <= NO_CALL or self._is_preferred(kind):
+            self._submit_now(call_id, kind, request, body, auth_info)
+        else:
+            self._submit_in_turn(call_id, kind, request, body, auth_info)
+
+    def _submit_in_turn(self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None) -> None:
+        if self._responses.is_stopped or self._admission.maybe_admit(call_id, len(body)):
             self._submit_now(call_id, kind, request, body, auth_info)
         else:
             submit = partial(self._submit_now, call_id, kind, request, body, auth_info)
@@ -131,7 +135,7 @@ class Service:
                 self.raise_alarm(NOSPACE)
             raise NoSpace
         if auth_info is None:
-            data, proposal = self._encode(kind, request_id, body), Proposal(kind, request_id, request)
+            data, proposal = self._encoder.encode(kind, request_id, body), Proposal(kind, request_id, request)
         else:
             if not auth_info.is_valid:
                 raise InvalidAuthToken
@@ -221,6 +225,12 @@ class Service:
         """Propose `request` and wait for its answer. Raise EtcdError."""
         call_id, future = self._responses.own_future(is_wanted)
         self.submit(call_id, kind, request, request.SerializeToString(), auth_info)
+        return await future
+
+    async def call_for_client(self, kind: int, request: Any, auth_info: AuthInfo | None, is_wanted: IsWanted) -> Answer:
+        """As `call`, but wait for admission. Go's client ends its watches if a login gets `too many requests`."""
+        call_id, future = self._responses.own_future(is_wanted)
+        self._submit_in_turn(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
     async def call_as_leader(self, kind: int, request: Any) -> Answer:

@@ -25,30 +25,31 @@ _revision_of = attrgetter("revision")
 class Backlog:
     """The changes from `first_revision` up to the current revision; none while it does not record."""
 
-    __slots__ = ("is_recording", "first_revision", "_changes", "_bytes")
+    __slots__ = ("is_recording", "first_revision", "_changes", "size_bytes", "_bytes_max")
 
-    def __init__(self) -> None:
+    def __init__(self, bytes_max: int = BACKLOG_BYTES_MAX) -> None:
+        self._bytes_max = min(bytes_max, BACKLOG_BYTES_MAX)
         self.is_recording = False
         self.first_revision = 0
         self._changes: list[Change] = []  # Invariant: revisions never decrease, none is below first_revision.
-        self._bytes = 0
+        self.size_bytes = 0
 
     def start(self, first_revision: int) -> None:
         """Start to record, with an empty list."""
         self.is_recording = True
         self.first_revision = first_revision
         self._changes = []
-        self._bytes = 0
+        self.size_bytes = 0
 
     def stop(self) -> None:
         self.is_recording = False
         self._changes = []
-        self._bytes = 0
+        self.size_bytes = 0
 
     def append(self, changes: Sequence[Change]) -> None:
         self._changes.extend(changes)
-        self._bytes += sum(len(change.kv_bytes) for change in changes)
-        if self._bytes > BACKLOG_BYTES_MAX or len(self._changes) > BACKLOG_CHANGES_MAX:
+        self.size_bytes += sum(len(change.kv_bytes) for change in changes)
+        while self.size_bytes > self._bytes_max or len(self._changes) > BACKLOG_CHANGES_MAX:
             self._drop_older_half()
 
     def holds(self, revision: int) -> bool:
@@ -64,5 +65,5 @@ class Backlog:
         middle = self._changes[len(self._changes) // 2].revision
         keep_from = bisect_right(self._changes, middle, key=_revision_of)
         self._changes = self._changes[keep_from:]
-        self._bytes = sum(len(change.kv_bytes) for change in self._changes)
+        self.size_bytes = sum(len(change.kv_bytes) for change in self._changes)
         self.first_revision = middle + 1

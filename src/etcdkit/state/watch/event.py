@@ -56,7 +56,7 @@ class ChangeSource(Protocol):
     def oldest_watchable(self) -> int:
         """The lower one of `compact_revision` and `watch_hold`."""
 
-    def changes_between(self, start_revision: int, end_revision: int, limit: int = ...) -> tuple[Sequence[Change], int]:
+    def changes_between(self, start_revision: int, end_revision: int, limit: int) -> tuple[Sequence[Change], int]:
         """Return about `limit` changes of [start, end), in whole revisions, and the revision to continue from."""
 
     def is_large_revision(self, revision: int) -> bool:

@@ -48,11 +48,11 @@ PART_BYTES_MIN: Final = 4096
 class UnsyncedWatchers:
     """The queues of slow streams and unsynced watchers."""
 
-    def __init__(self, index: WatcherGroup, delivery: Delivery, source: ChangeSource) -> None:
+    def __init__(self, index: WatcherGroup, delivery: Delivery, source: ChangeSource, backlog: Backlog) -> None:
         self._index = index
         self._delivery = delivery
         self._source = source
-        self._backlog = Backlog()  # Invariant: recording if and only if some stream is slow.
+        self._backlog = backlog  # Invariant: recording if and only if some stream is slow.
         self._slow_count = 0
         self._streams: deque[Stream] = deque()  # Invariant: those with is_queued are here or in a job.
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.

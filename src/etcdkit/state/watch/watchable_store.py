@@ -31,6 +31,7 @@ from typing import Final
 from etcdkit.base.rng import Random
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.mvcc.change import Change
+from etcdkit.state.watch.backlog import BACKLOG_BYTES_MAX, Backlog
 from etcdkit.state.watch.change_list import cut_at_revision, find_large_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, Delivery
 from etcdkit.state.watch.event import FRAGMENTED, NO_DELETE, NO_PUT, PREV_KV, ChangeSource
@@ -66,6 +67,7 @@ class WatchableStore:
         progress_interval_seconds: float,
         random: Random,
         get_term: Callable[[], int],
+        backlog_bytes_max: int = BACKLOG_BYTES_MAX,
     ) -> None:
         """`get_term` returns raft's term, for the headers of responses."""
         self._source = source
@@ -78,7 +80,8 @@ class WatchableStore:
             fragment_bytes_max=fragment_bytes_max,
             get_term=get_term,
         )
-        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source)
+        self._backlog = Backlog(backlog_bytes_max)
+        self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog)
         self._progress = ProgressNotifier(self._delivery, interval_seconds=progress_interval_seconds, random=random)
         self._streams: dict[int, Stream] = {}
         self._next_stream_id = 1
@@ -115,6 +118,10 @@ class WatchableStore:
     @property
     def stream_count(self) -> int:
         return len(self._streams)
+
+    @property
+    def backlog_bytes(self) -> int:
+        return self._backlog.size_bytes
 
     @property
     def events_sent(self) -> int:
@@ -427,6 +434,8 @@ def _bits(request: rpc_pb2.WatchCreateRequest) -> int:
     bits = PREV_KV if request.prev_kv else 0
     if request.fragment:
         bits |= FRAGMENTED
+    if not request.filters:
+        return bits
     for kind in FILTERS.intersection(request.filters):  # a request may have two million
         if kind == rpc_pb2.WatchCreateRequest.NOPUT:
             bits |= NO_PUT

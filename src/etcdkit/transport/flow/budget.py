@@ -45,6 +45,8 @@ class Budget:
         self.responses.overdraft_bytes = max(total_bytes, min(5 * total_bytes // 2, CONFLICT_BYTES))
         self.lists: Final = make_pool("lists", 6 * part, MINIMUM_BYTES)
         self.streams: Final = make_pool("streams", 2 * part, MINIMUM_BYTES)
+        # For the recent events of slow watches. They alone must not make the pool tight: those watches need a grant.
+        self.backlog_bytes_max: Final = self.streams.limit_bytes // 4
         self.pools: Final = [self.calls, self.uploads, self.proposals, self.responses, self.lists, self.streams]
         self.stalls: Final = Stalls([self.uploads, self.responses, self.lists, self.streams])
         # For calls whose connection is not known.

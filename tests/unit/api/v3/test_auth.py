@@ -11,6 +11,8 @@ from etcdkit.pb.auth_pb2 import User, UserAddOptions
 from etcdkit.storage.schema import buckets
 from tests.unit.api.v3.auth_calls import open_auth_world
 from tests.unit.api.v3.unary_call import UnaryCall
+from tests.unit.event_loop import until
+from tests.unit.transport.flow.by_hand import fill, in_use
 
 OFF = "authentication is not enabled"
 FAILED = "authentication failed, invalid user ID or password"
@@ -42,6 +44,25 @@ def test_logging_in_and_out_of_date(tmp_path: Path) -> None:
             assert await world.refusal("KV/Put", pb.PutRequest(key=b"a"), "u") == "invalid auth token"
             await world.ask("Auth/AuthDisable", pb.AuthDisableRequest(), "root")
             await world.ask("KV/Put", pb.PutRequest(key=b"b"))
+
+    asyncio.run(scenario())
+
+
+def test_a_login_waits_for_admission_as_a_write_does(tmp_path):
+    async def scenario():
+        async with open_auth_world(tmp_path) as world:
+            await world.switch_on()
+            budget = world.server.budget
+            release = fill(budget, "proposals")
+            request = pb.AuthenticateRequest(name=b"u", password=b"u")
+            login = asyncio.ensure_future(world.ask("Auth/Authenticate", request))
+            await until(lambda: login.done() or budget.proposals.waiting_count)
+            assert not login.done()
+
+            release()
+
+            assert pb.AuthenticateResponse.FromString(await login).token
+            assert not in_use(budget)
 
     asyncio.run(scenario())
 

@@ -72,6 +72,8 @@ class Server:
         self.backend = Backend.open(directory)
         self.store = Store(self.backend)
         self.store.restore()
+        self.turns = Turns()
+        self.budget = Budget(16 * MIB, self.turns.call_soon)
         self.watches = WatchableStore(
             self.store,
             cluster_id=1,
@@ -80,9 +82,8 @@ class Server:
             progress_interval_seconds=10.0,
             random=random.Random(1),
             get_term=lambda: 3,
+            backlog_bytes_max=self.budget.backlog_bytes_max,
         )
-        self.turns = Turns()
-        self.budget = Budget(16 * MIB, self.turns.call_soon)
         self.leader = True
         self.api = WatchApi(
             self.watches,
@@ -234,6 +235,28 @@ def test_slow_reader_is_neither_written_to_nor_read_from(server: Server) -> None
     assert slow.is_reading
     values = [event.kv.value for response in hear(slow) for event in response.events]
     assert values == [b"%d" % number for number in range(20)]
+
+
+@pytest.mark.parametrize("reads_again", [True, False])
+def test_the_backlog_of_a_slow_reader_is_charged_and_makes_no_stream_wait(server, reads_again):
+    call = FakeCall(room=1)
+    handler = server.open(call)
+    handler.on_message(create(key=b"a"))
+    sizes = [*[100_000] * 20, 1_500_000, 50_000]
+    for size in sizes:
+        server.put(b"a", bytes(size))
+        assert not server.budget.streams.is_tight
+    assert server.budget.streams.used_bytes >= sizes[-1]
+
+    if reads_again:
+        call.room = 1 << 30
+        handler.on_drain()
+        server.turns.run()
+        assert [len(event.kv.value) for response in hear(call) for event in response.events] == sizes
+    else:
+        handler.on_close(8)
+
+    assert not in_use(server.budget)
 
 
 def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_nothing(server: Server) -> None:

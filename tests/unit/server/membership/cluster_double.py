@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdkit.base.errors import NotLeader
-from etcdkit.base.ids import RequestIdGenerator
+from etcdkit.base.request_ids import RequestIdGenerator
 from etcdkit.pb.raft_pb2 import ConfChange
 from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.server.membership.leader_transfer import LeaderTransfer

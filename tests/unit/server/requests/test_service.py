@@ -110,7 +110,7 @@ def test_the_size_limit_of_a_request(tmp_path: Path, spare: int, error: type | N
             # + 3 of the header's tag and length + 1 tag + 9 or 10 of the id: measured once below.
             request = PutRequest(key=b"k", value=b"")
             entry_bytes = (
-                len(clients.service._encode(kinds.PUT, clients.member.request_ids.next_id(), bytes(1_572_000)))
+                len(clients.service._encoder.encode(kinds.PUT, clients.member.request_ids.next_id(), bytes(1_572_000)))
                 - 1_572_000
             )
             body_bytes = 1_572_864 - entry_bytes - spare
