@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from etcdkit.api.traffic.traffic import Traffic
@@ -85,7 +86,7 @@ def _make_header(server: Server) -> HeaderEncoder:
     return HeaderEncoder(
         cluster_id=server.cluster_id,
         member_id=server.member_id,
-        get_term=lambda: server.raft.term,
+        get_term=partial(getattr, server.raft, "term"),  # runs for each response, where a lambda is slower
         get_revision=lambda: server.store.current_revision,
     )
 

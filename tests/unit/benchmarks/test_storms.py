@@ -1,10 +1,11 @@
-"""The storms, at a fiftieth of their size."""
+"""The storms and the tool's other loads, at a fiftieth of their size."""
 
 import pytest
 
 from benchmarks.member import Contender
 from benchmarks.scenario import Workbench
 from benchmarks.storms import STORMS, TOOL, Storm
+from benchmarks.tool_loads import TOOL_LOADS
 
 pytestmark = pytest.mark.skipif(not TOOL.exists(), reason="tools/build_benchmark.sh builds etcd's benchmark tool")
 
@@ -15,6 +16,11 @@ def test_a_storm_gives_all_its_rows(tmp_path):
     assert set(samples) == {row.name for row in STORMS[0].rows}
     assert samples["storm-lists-time"].failed == samples["storm-lists-killed"].value == 0
     assert samples["storm-lists-memory"].value > 10
+
+
+@pytest.mark.parametrize("load", TOOL_LOADS, ids=lambda load: load.name)
+def test_a_load_of_the_tool_gives_its_row(tmp_path, load):
+    assert load.measure(Workbench(tmp_path, quick=True), Contender.OURS)[load.name].value > 0
 
 
 def test_refused_requests_are_counted_for_each_connection(tmp_path):

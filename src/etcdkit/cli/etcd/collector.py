@@ -14,7 +14,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-THRESHOLDS: Final = (5_000, 500, 100)
+# A thousand writes in flight stay below the first one.
+THRESHOLDS: Final = (10_000, 250, 100)
 # A start makes about 100,000 objects and hardly any garbage: to look for it took a tenth of its time.
 START_THRESHOLD: Final = 200_000
 

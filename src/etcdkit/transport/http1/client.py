@@ -210,8 +210,10 @@ class IncomingAnswer:
         """Return nothing when the head has arrived; then each piece of the body; then nothing again."""
         if self._pieces.empty():
             self._connection.set_reading(True)
-        async with asyncio.timeout(self._read_seconds):
-            piece = await self._pieces.get()
+            async with asyncio.timeout(self._read_seconds):
+                piece = await self._pieces.get()
+        else:
+            piece = self._pieces.get_nowait()
         if isinstance(piece, Exception):
             raise piece
         return piece

@@ -18,7 +18,7 @@ from __future__ import annotations
 import asyncio
 import base64
 from collections.abc import Callable, Mapping
-from functools import partial
+from functools import lru_cache, partial
 from http import HTTPStatus
 from typing import Any, Final, TypeVar, cast
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -129,6 +129,7 @@ def _login(proxy: SplitResult | None) -> dict[str, str]:
     return {"Proxy-Authorization": "Basic " + base64.b64encode(pair.encode()).decode()}
 
 
+@lru_cache
 def server_of(parts: SplitResult) -> Url:
     """Return what `connect` needs of a URL from `split_url`."""
     if parts.scheme in SOCKET_SCHEMES:
@@ -136,6 +137,7 @@ def server_of(parts: SplitResult) -> Url:
     return Url(parts.scheme, join_host_port(parts.hostname or "", parts.port or PORTS[parts.scheme]), "")
 
 
+@lru_cache
 def split_url(url: str) -> SplitResult:
     """Return the parts of a URL. Raise HttpFailed if no request can be sent to it."""
     try:

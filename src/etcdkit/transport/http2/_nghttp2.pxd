@@ -71,14 +71,15 @@ cdef class Endpoint:
     cpdef flush(self)
 
 
+# Keep flags together, without padding: above 512 bytes, Python would allocate each stream with the slower malloc.
 cdef class Stream:
     cdef readonly int32_t id
+    cdef bint watched                      # linked in Endpoint.first_deadline
     cdef readonly Session session
     cdef PyObject *next_open               # neighbours in Session.first_open
     cdef PyObject *previous_open
     cdef PyObject *next_deadline           # neighbours in Endpoint.first_deadline
     cdef PyObject *previous_deadline
-    cdef bint watched                      # linked in Endpoint.first_deadline
     # The request (server) or response (client) head.
     cdef readonly bytes path, encoding, http_status, grpc_status, grpc_message
     cdef bytes content_type                # None: exactly application/grpc
@@ -104,8 +105,8 @@ cdef class Stream:
     cdef size_t held                       # received without a grant, and not yet delivered
     cdef size_t pending                    # of a unary call: its fixed cost, and its request unless `claim` covers it
     cdef object claim                      # for the message being received, and a unary request until its answer
-    cdef bint has_window                   # for the whole message being received
     cdef list inbox                        # whole messages (bytes, compressed) of a streaming call not yet delivered
+    cdef bint has_window                   # for the whole message being received
     cdef bint reading_paused
     cdef bint end_pending                  # on_end must be called as soon as the inbox is empty
     cdef bint remote_ended                 # END_STREAM was received

@@ -358,7 +358,7 @@ cdef class Stream:
     cdef bint maybe_inflate_request(self) except -1:
         """Return whether the unary request is plain now. If it must wait for room, it stays compressed."""
         plain = self.inflated(self.message, True)
-        if plain is None or (len(plain) > CALL_BYTES and not self.maybe_claim(len(plain))):
+        if plain is None or (<size_t>len(plain) > CALL_BYTES and not self.maybe_claim(len(plain))):
             return False
         self.message = plain
         self.compressed = False

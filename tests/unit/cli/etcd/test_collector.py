@@ -21,7 +21,7 @@ def test_what_exists_after_the_start_is_never_walked_again() -> None:
         [sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS
     )
 
-    assert done.stdout == "True (5000, 500, 100)\n"
+    assert done.stdout == "True (10000, 250, 100)\n"
 
 
 def test_the_imports_of_the_program_are_frozen_and_the_collector_runs_after_them() -> None:

@@ -86,13 +86,13 @@ def test_a_write_just_after_the_reader_found_the_end_is_no_damage(tmp_path):
     wal = Wal.create(str(tmp_path), b"id", segment_bytes=4096)
     unwritten = [Entry(1, 1, data=b"late")]
 
-    class Overtaken(Segment):
-        def _judge_end(self):
-            if unwritten:
+    class Overtaken(FileBytes):
+        def __getitem__(self, part):
+            if unwritten and part.stop > len(self) and not any(super().__getitem__(part)):  # the check for zeros
                 wal.persist(wal.encode([unwritten.pop()], None))
-            super()._judge_end()
+            return super().__getitem__(part)
 
-    segment = Overtaken(FileBytes(str(min(tmp_path.glob("*.wal")))), "live", chain_crc=0, is_last=True)
+    segment = Segment(Overtaken(str(min(tmp_path.glob("*.wal")))), "live", chain_crc=0, is_last=True)
     assert list(segment.records())[-1][0] == ENTRY
     wal.close()
 

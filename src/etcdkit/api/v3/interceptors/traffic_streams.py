@@ -26,7 +26,9 @@ class ObservedPermission:
 
     def check_watch(self, call: Call, key: bytes, range_end: bytes) -> str | None:
         observed = ObservedCall(self._interceptor, self._watch, call, self._traffic.sampler.take_weight())
-        request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=key, range_end=range_end))
+        request = rpc_pb2.WatchRequest()
+        create = request.create_request
+        create.key, create.range_end = key, range_end
         if not observed.maybe_admit(request.SerializeToString()):
             observed.note_end(RequestTooManyRequests.code, RequestTooManyRequests.text)
             raise RequestTooManyRequests
