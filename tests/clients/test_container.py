@@ -84,6 +84,7 @@ def finish_image(folder: Path) -> dict[str, str]:
     """Carry out the steps after the installation; return the image's variables."""
     launcher = folder / "source/contrib/container/etcd"
     launcher.write_text(here(launcher.read_text(), folder).replace('USER = "etcdkit"', f'USER = "{USER}"'))
+    launcher.write_text(launcher.read_text().replace('"/var/lib/etcd"', f'"{folder}/upstream"'))
     for path in (STATE, LINKS, LIBRARY):
         Path(here(path, folder)).mkdir(parents=True)
     Path(here(f"{LIBRARY}/standard.py", folder)).touch()
@@ -157,6 +158,27 @@ def test_the_default_directory_gives_way_to_that_of_an_installer(image):
         assert start(image, *flags)[1] is None
 
 
+@pytest.mark.needs("namespaces")
+def test_upstreams_directory_is_the_default_only_with_data_or_as_a_volume(image):
+    def mounted(mode):
+        script = f'mount -t tmpfs -o {mode} none "$0" && exec "$@"'
+        return "unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, image / "upstream"
+
+    ours, upstreams = here(f"{STATE}/data", image), f"{image}/upstream/x.etcd"
+    (image / "upstream/pki").mkdir(parents=True)
+    assert start(image, "--name=x")[1] == ours
+    assert start(image, "--name=x", before=mounted("ro"))[1] == ours
+    assert start(image, "--name=x", before=mounted("rw"))[1] == upstreams
+
+    os.mkdir(upstreams)
+    assert start(image, ETCD_NAME="x")[1] == upstreams
+
+    os.mkdir(ours)
+    assert start(image, "--name=x", before=mounted("rw"))[1] == ours
+    _, data_dir, warning = start(image, "--name", "x")
+    assert data_dir == ours and upstreams in warning
+
+
 def test_the_entrypoint_takes_a_command_line_or_the_arguments_of_etcd(image):
     def run(*words):
         command = [here(word, image) for word in (*json.loads(instructions("ENTRYPOINT")[0]), *words)]
@@ -209,6 +231,7 @@ def test_root_is_kept_for_installers_and_left_for_the_volume(image):
     os.chown(volume, user, -1)
     assert start(image, before=KEEP_ACCESS)[0] == user
     assert start(image, f"--data-dir={volume}/data", before=KEEP_ACCESS)[0] == 0
+    assert start(image, f"--wal-dir={image}/wal", before=KEEP_ACCESS)[0] == 0
     assert start(image, before=KEEP_ACCESS, ETCD_CONFIG_FILE="/x")[0] == 0
     assert f"--user {user}" in start(image, before=("setpriv", "--bounding-set=-setuid,-setgid"))[2]
 

@@ -60,12 +60,12 @@ def test_a_member_keeps_its_data_in_the_volume_with_each_form_of_command_line(ho
     assert stop(host, member) == 0
 
 
-@pytest.mark.parametrize("flags", [[], ["--data-dir=x.etcd"]])
-def test_the_working_directory_of_upstream_is_taken_over(host, tmp_path, flags):
+@pytest.mark.parametrize("words", [[], ["etcd"], ["etcd", "--data-dir=x.etcd"]])
+def test_the_working_directory_of_upstream_is_taken_over(host, tmp_path, words):
     with start_reference_etcd(tmp_path, name="x") as upstream, Client(upstream.endpoint) as client:
         client.put("key", "of upstream", timeout=PATIENCE_SECONDS)
 
-    member = host.run("podman", "run", "-d", f"--volume={tmp_path}:/var/lib/etcd", IMAGE, "etcd", "--name=x", *flags)
+    member = host.run("podman", "run", "-d", f"--volume={tmp_path}:/var/lib/etcd", IMAGE, *words, "--name=x")
 
     assert ctl(host, member, "get", "key") == "key\nof upstream"
     assert stop(host, member) == 0
