@@ -144,7 +144,7 @@ def test_upgrade_and_rollback_by_the_link(guest):
 
     guest.run(MAKE_LINK)
     assert running() == {"/opt/etcdkit-old"}
-    guest.run(f"new={new}\n{UPGRADE}")
+    guest.run(f"new={new}\n{UPGRADE}\n{UPGRADE}")  # a repetition must keep the way back
     assert running() == {new}
     guest.run(ROLL_BACK)
     assert running() == {"/opt/etcdkit-old"}
