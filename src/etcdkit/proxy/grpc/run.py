@@ -22,7 +22,7 @@ from etcdkit.proxy.grpc.cluster import Registry
 from etcdkit.proxy.grpc.forwarding import Forwarding
 from etcdkit.proxy.grpc.http_app import ProxyHttp
 from etcdkit.proxy.grpc.keep_alive import KeepAliveProxy
-from etcdkit.proxy.grpc.kv import KvProxy
+from etcdkit.proxy.grpc.kv import KvProxy, make_room_for_reads
 from etcdkit.proxy.grpc.lease import LeaseProxy
 from etcdkit.proxy.grpc.members import DIAL_SECONDS_MAX, MemberChannels, MemberLimits
 from etcdkit.proxy.grpc.methods import build_methods
@@ -127,6 +127,7 @@ class GrpcProxy:
             registry,
         )
         server = GrpcServer(methods, loop=self._loop, limits=settings.client_limits, log=self._log)
+        make_room_for_reads(server.budget)
         self._stack.callback(server.close_gracefully)
         return server, ProxyMetrics(cache, watch)
 

@@ -111,10 +111,10 @@ async def scripted_member(*, port: int = 0, tls: Credentials | None = None) -> A
 
 
 @asynccontextmanager
-async def open_members(*addresses: str) -> AsyncIterator[tuple[MemberChannels, TaskOwner]]:
+async def open_members(*addresses: str, limits=LIMITS) -> AsyncIterator[tuple[MemberChannels, TaskOwner]]:
     failures: list[BaseException] = []
     tasks = TaskOwner(failures.append)
-    members = MemberChannels(addresses, limits=LIMITS, tasks=tasks, log=silent_logger())
+    members = MemberChannels(addresses, limits=limits, tasks=tasks, log=silent_logger())
     try:
         async with asyncio.timeout(PATIENCE_SECONDS):
             yield members, tasks

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 
 import pytest
 from google.protobuf.message import Message
@@ -14,15 +15,15 @@ from etcdkit.client.rpc.method import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RA
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.proxy.grpc.forwarding import Forwarding
-from etcdkit.proxy.grpc.kv import KvProxy
+from etcdkit.proxy.grpc.kv import KvProxy, make_room_for_reads
 from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.http2._nghttp2 import UnaryMethod
 from tests.patience import until
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
-from tests.unit.proxy.grpc.scripted_member import ScriptedMember, open_members, scripted_member
-from tests.unit.transport.flow.by_hand import MIB, in_use
+from tests.unit.proxy.grpc.scripted_member import LIMITS, ScriptedMember, open_members, scripted_member
+from tests.unit.transport.flow.by_hand import MIB, fill, in_use
 
 Ask = Callable[[bytes, Message], Coroutine[None, None, bytes]]
 READ = build.range_request(b"a", serializable=True)
@@ -53,6 +54,7 @@ def test_lists_of_unknown_size_are_forwarded_a_few_at_a_time() -> None:
     async def scenario() -> None:
         async with scripted_member() as member, open_members(member.address) as (members, tasks):
             forwarding, budget = Forwarding(members, tasks), Budget(128 * MIB, asyncio.get_running_loop().call_soon)
+            make_room_for_reads(budget)
             method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
             request, waits = build.range_request(b"a", prefix=True).SerializeToString(), []
             for _ in range(2):
@@ -63,6 +65,31 @@ def test_lists_of_unknown_size_are_forwarded_a_few_at_a_time() -> None:
                 waits.append(sum(pool.waited_total for pool in budget.pools))
 
             assert waits == [198, 198] and not in_use(budget)
+
+    asyncio.run(scenario())
+
+
+def test_slow_clients_delay_only_lists_that_are_large():
+    async def scenario():
+        limits = replace(LIMITS, answer_bytes_max=4 * MIB)
+        async with scripted_member() as member, open_members(member.address, limits=limits) as (members, tasks):
+            forwarding, budget = Forwarding(members, tasks), Budget(64 * MIB, asyncio.get_running_loop().call_soon)
+            make_room_for_reads(budget)
+            method = forwarding.answering(KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0)).range)
+            member.answers[KV_RANGE.path] = lambda message: bytes(3 * MIB if b"large" in message else 10)
+
+            async def list_size(prefix):
+                call = ProxiedCall(KV_RANGE.path, build.range_request(prefix, prefix=True).SerializeToString())
+                call.accounts = budget.common
+                return len(await ask(method, call))
+
+            release = fill(budget, "lists")
+            large = asyncio.ensure_future(list_size(b"large"))
+            await until(lambda: budget.lists.waiting_count)
+
+            assert await list_size(b"small") == 10 and not large.done()
+            release()
+            assert await large == 3 * MIB and not in_use(budget)
 
     asyncio.run(scenario())
 
