@@ -6,7 +6,7 @@
 Back-pressure: if a call accepts no more data, its stream is blocked in the watchable store, which then makes no events
 for it, and its requests are not read. `on_drain` ends both; the store then syncs the stream, a limited step per turn of
 the event loop. New events are made once for all streams, so they do not wait for the memory budget. Older ones are
-made for each stream: while the budget is tight, a stream that is behind is blocked until it has a grant.
+made for each stream: while the budget is tight, a stream that is far behind is blocked until it has a grant.
 
 A new watch of a client that is above its limits is tried again later, and the call's next requests wait behind it.
 Clients take a cancellation as final, and they open all their watches at once after a restart.
@@ -34,7 +34,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH
 from etcdkit.state.watch.response import Item
 from etcdkit.state.watch.watchable_store import WatchableStore
-from etcdkit.transport.flow.budget import Budget
+from etcdkit.transport.flow.budget import MINIMUM_BYTES, Budget
 from etcdkit.transport.flow.pool import Account
 from etcdkit.transport.grpc.call import Call
 
@@ -45,6 +45,8 @@ DELAY_SECONDS_STEP: Final = 0.25
 DELAY_SECONDS_MAX: Final = 4.0
 # A grant that was not used up in so many steps goes to the next stream.
 GRANTED_STEPS_MAX: Final = 100
+# So many bytes of older events need no grant: the waiter for a lock must not queue behind watches that hang.
+RATION_BYTES: Final = MINIMUM_BYTES // 2
 
 
 class Scheduler(Protocol):
@@ -226,6 +228,8 @@ class WatchApi:
         is_synced = self._watches.is_synced
         for handler in [it for it in self._active if it.claim is None and not is_synced(it.stream_id)]:
             account = (handler.call.accounts or self._budget.common).streams
+            if account.allows(RATION_BYTES) and self._watches.maybe_ration(handler.stream_id, RATION_BYTES):
+                continue
             handler.claim = account.claim(OUTBOX_BYTES_HIGH, partial(self._on_granted, handler))
             if handler.claim.is_granted:
                 self._granted[handler] = GRANTED_STEPS_MAX

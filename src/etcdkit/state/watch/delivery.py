@@ -227,6 +227,9 @@ class Delivery:
         for unit, head in self._with_headers(units, last):
             if stream.outbox_bytes >= OUTBOX_BYTES_HIGH:
                 return unit
+            if 0 < stream.ration_bytes < stream.outbox_bytes + unit.size:
+                stream.needs_more = True
+                return unit
             watcher.had_events = True
             for tail in unit.pieces:
                 self.put(stream, Fanout(head, run, tail), 0)

@@ -310,7 +310,7 @@ class UnsyncedWatchers:
                 units = made[what] = self._delivery.encode(events, watcher.bits)
             before = watcher.stream.outbox_bytes
             rest = self._delivery.send_to(watcher, units, last)
-            put_bytes += watcher.stream.outbox_bytes - before
+            put_bytes += watcher.stream.outbox_bytes - before + (0 if rest is None else rest.size)
             watcher.cursor = last + 1 if rest is None else rest.first_revision
             if watcher.cursor > self._delivery.revision:
                 self._finish(watcher)

@@ -84,6 +84,7 @@ class WatchableStore:
         self._catch_up = UnsyncedWatchers(self._index, self._delivery, source, self._backlog)
         self._progress = ProgressNotifier(self._delivery, interval_seconds=progress_interval_seconds, random=random)
         self._streams: dict[int, Stream] = {}
+        self._rationed: list[Stream] = []
         self._next_stream_id = 1
         self._watcher_count = 0
         self._has_widest_gone = False
@@ -170,6 +171,16 @@ class WatchableStore:
         stream = self._streams[stream_id]
         if stream.is_blocked:
             self._catch_up.unblock(stream)
+
+    def maybe_ration(self, stream_id: int, size_bytes: int) -> bool:
+        """Limit the older events of a stream in the next step. Return False, and set no limit, if it needs more."""
+        stream = self._streams[stream_id]
+        if stream.is_slow or stream.needs_more:
+            stream.needs_more = False
+            return False
+        stream.ration_bytes = size_bytes
+        self._rationed.append(stream)
+        return True
 
     def is_synced(self, stream_id: int) -> bool:
         """Whether all watchers of the stream are synced: it needs only new events."""
@@ -266,6 +277,8 @@ class WatchableStore:
         self._catch_up.step_streams()
         self._take_late()
         self._catch_up.step_watchers()
+        while self._rationed:
+            self._rationed.pop().ration_bytes = 0
         self._count_watchers(-self._catch_up.compacted_count)
         self._catch_up.compacted_count = 0
         self._progress.answer()

@@ -67,6 +67,8 @@ class Stream:
         "next_watch_id",
         "outbox",
         "outbox_bytes",
+        "ration_bytes",
+        "needs_more",
         "is_blocked",
         "is_slow",
         "is_queued",
@@ -86,6 +88,8 @@ class Stream:
         self.next_watch_id = 0
         self.outbox: list[Item] = []
         self.outbox_bytes = 0
+        self.ration_bytes = 0  # the most that its unsynced watchers get in the next step; 0: no limit
+        self.needs_more = False  # their next response did not fit into the ration
         self.is_blocked = False  # the transport is full: make no more events for it
         self.is_slow = False  # Invariant: is_blocked implies is_slow.
         self.is_queued = False  # in the queue of slow streams

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdkit.api.v3.watch import MALFORMED_TEXT, WatchApi
+from etcdkit.api.v3.watch import MALFORMED_TEXT, RATION_BYTES, WatchApi
 from etcdkit.api.v3.watch_call import WatchCall
 from etcdkit.base.errors import EtcdError, NoLeader
 from etcdkit.pb import rpc_pb2
@@ -260,7 +260,7 @@ def test_the_backlog_of_a_slow_reader_is_charged_and_makes_no_stream_wait(server
 
 
 def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_nothing(server: Server) -> None:
-    server.put(b"a", b"0")
+    server.put(b"a", b"0".ljust(RATION_BYTES))
     release = fill(server.budget, "streams")
     synced, behind = FakeCall(), [FakeCall() for _ in range(10)]
     for call in [synced, *behind]:
@@ -279,8 +279,24 @@ def test_with_a_full_budget_only_streams_that_are_behind_wait_and_they_miss_noth
     assert not in_use(server.budget)
 
 
+@pytest.mark.parametrize(("size", "waits"), [(0, False), (1000, False), (16_000, False), (17_000, True), (MIB, True)])
+def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits):
+    server.put(b"other", bytes(MIB))
+    server.put(b"a", bytes(size))
+    release, call = fill(server.budget, "streams"), FakeCall()
+    server.open(call).on_message(create(key=b"a", start_revision=1))
+    server.turns.run()
+    assert len(call.written) == (1 if waits else 2)
+
+    release()
+    server.turns.run()
+
+    assert [len(event.kv.value) for response in hear(call) for event in response.events] == [size]
+    assert not in_use(server.budget)
+
+
 def test_a_paused_call_can_cancel_a_watch_and_leaves_nothing_when_it_ends(server: Server) -> None:
-    server.put(b"a")
+    server.put(b"a", bytes(RATION_BYTES))
     fill(server.budget, "streams")
     call = FakeCall()
     handler = server.open(call)
