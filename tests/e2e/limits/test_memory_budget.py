@@ -3,10 +3,12 @@
 import base64
 import http.client
 import json
+import re
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from pathlib import Path
 
 import pytest
 
@@ -85,6 +87,28 @@ def test_clients_that_hang_hold_one_list_and_others_are_served(member, api):
         assert len(client.kv.get(b"bystander").kvs[0].value) == 100_000
         assert 0 < read_metric(member, 'largest_client_bytes{client="127.0.0.1"}') < 30 * MIB
         wait_until(lambda: read_metric(member, STALLED) > ended, "the end of a stalled list")
+
+
+def test_the_kernel_takes_little_of_a_gateway_response(member):
+    """While a slow client drains megabytes from the kernel, the member would see no progress."""
+    with hang(member, LISTS["gateway"]) as sock:
+        ports = f":{member.port:04X} 0100007F:{sock.getsockname()[1]:04X} "
+
+        def count_unsent():
+            return int(re.search(ports + r"\w+ (\w+):", Path("/proc/net/tcp").read_text())[1], 16)
+
+        wait_until(count_unsent, "the response")
+        for _ in range(30):  # turns in which the member could write more
+            ask(member, "GET", "/version")
+        assert count_unsent() < MIB // 2
+
+
+def test_a_backup_that_waits_for_paused_ones_is_logged(member):
+    with ExitStack() as stack:
+        for _ in range(3):
+            stack.enter_context(hang(member, post(b"/v3/maintenance/snapshot", b"{}")))
+
+        wait_until(lambda: "a snapshot download waits" in member.log_path.read_text(), "the warning")
 
 
 def test_lists_and_uploads_above_the_budget_all_succeed(member):

@@ -168,6 +168,8 @@ class Maintenance:
         """
         if self._alarms.is_raised(rpc_pb2.CORRUPT):
             raise Corrupt
+        if self._schedule.is_full(Task.CLIENT_SNAPSHOT):
+            log_warn(self._log, "a snapshot download waits for earlier ones; check whether their clients are paused")
         async with self._run(Task.CLIENT_SNAPSHOT, "snapshot"), aclosing(self._export()) as responses:
             async for response in responses:
                 yield response

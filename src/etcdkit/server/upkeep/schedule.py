@@ -36,6 +36,10 @@ class TaskSchedule:
         """Return whether such a task runs or waits."""
         return self._counts[task] > 0
 
+    def is_full(self, task: Task) -> bool:
+        """Return whether such a task would wait for others of its kind."""
+        return self._slots[task].locked()
+
     @asynccontextmanager
     async def admit(self, task: Task) -> AsyncIterator[None]:
         """Wait until the task may run."""

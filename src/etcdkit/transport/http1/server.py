@@ -225,6 +225,7 @@ class GuardedHttp(HttpToolsProtocol):
         # Copied into the scope of every request, and of WebSockets.
         self.app_state["common_name"] = transport.get_extra_info("common_name")
         if self._server.budget is not None:
+            _limit_socket_buffer(transport)
             self._memory = self.app_state[STATE_KEY] = HttpFlow(
                 self._server.budget,
                 self._plain_reply.peer,
@@ -311,7 +312,6 @@ class GuardedHttp(HttpToolsProtocol):
         self.leave_fast_path()
         super().pause_writing()
         if self._memory is not None:
-            _limit_socket_buffer(self.transport)
             self._memory.set_buffered(self.transport.get_write_buffer_size())
 
     def resume_writing(self) -> None:
