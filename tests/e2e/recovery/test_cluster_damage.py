@@ -143,8 +143,6 @@ def run_trial(seed, cluster, units, acknowledged):
     return kills
 
 
-# If a connection is reset just before its handshake, `wrap_socket` of Python 3.11.7 leaves its new socket unclosed.
-@pytest.mark.filterwarnings("ignore:unclosed <ssl.SSLSocket(?!.*raddr):ResourceWarning")
 @pytest.mark.timeout(max(300, 60 * TRIALS))
 def test_all_members_serve_again_with_every_write(tmp_path):
     flags = ["--election-timeout=500", "--heartbeat-interval=50"]
