@@ -97,12 +97,14 @@ def test_writes_during_a_repair_cause_no_second_snapshot(tmp_path):
         put_keys(cluster, member, "key")
         break_store(member)
         put_keys(cluster, leader, "key")
-        start_until(member, INSTALLED)
-        member.kill()  # a large store needs as long for its start
+        # A large store starts slowly. Here, the member stays away because it refuses a v2 key in its new store.
+        assert post(leader.client_url, "/v2/keys/queue", {}) == 201
+        member.flags = [*leader.flags, "--enable-v2=false", "--v2-deprecation=write-only"]
+        assert INSTALLED in run_to_exit(member)[1]
         snapshots = leader.count("sending merged snapshot")
         put_keys(cluster, leader, "later", 150)
 
-        member.start()
+        member.restart(flags=leader.flags)
 
         check_same_keys(cluster, 175)
         assert leader.count("sending merged snapshot") == snapshots
