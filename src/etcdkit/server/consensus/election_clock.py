@@ -4,7 +4,9 @@ An election needs two syncs in a row: the candidate's, and then its voters'. If 
 timeout, each election is abandoned before it can end. So, while a member has no leader:
 
   * Its clock stops while its own term or vote is written. Upstream does not tick during a write either.
-  * Its clock runs at half the speed after each election in which a vote for it arrived too late.
+  * Its clock runs at half the speed after each election in which a vote for it arrived too late. That holds only in a
+    term in which it has voted. Without pre-vote, each request of a candidate that it refuses restarts its timeout. With
+    a slow clock it would then never campaign, although it may be the only member that can win.
 
 Raft's safety does not depend on the speed of this clock.
 """
@@ -33,10 +35,10 @@ class ElectionClock:
             self._late_term = term
             self._slowdown = min(2 * self._slowdown, SLOWDOWN_MAX)
 
-    def tick(self, *, has_leader: bool) -> bool:
+    def tick(self, *, has_leader: bool, has_voted: bool) -> bool:
         """Return whether this tick counts."""
         if has_leader:
             self._slowdown = 1
             return True
         self._ticks += 1
-        return self.vote_write is None and self._ticks % self._slowdown == 0
+        return self.vote_write is None and (not has_voted or self._ticks % self._slowdown == 0)

@@ -164,7 +164,7 @@ class RaftNode:
         self._node.ask_all_again()
 
     def tick(self) -> None:
-        if self._election_clock.tick(has_leader=self._raft.leader_id != 0):
+        if self._election_clock.tick(has_leader=self._raft.leader_id != 0, has_voted=self._raft.vote != 0):
             self._node.tick()
 
     def campaign(self) -> None:
