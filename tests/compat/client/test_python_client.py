@@ -8,6 +8,7 @@ import re
 import threading
 import urllib.request
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -379,9 +380,10 @@ def test_the_page_about_the_client_runs_as_it_stands(
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", server.endpoint)
     monkeypatch.chdir(tmp_path)
     names: dict[str, Any] = {}
-    for block in blocks:
-        exec(compile(block, "docs/develop/python.md", "exec"), names)
-    names["client"].close()
+    with ExitStack() as clients:  # the page makes more than one
+        for block in blocks:
+            exec(compile(block, "docs/develop/python.md", "exec"), names)
+            clients.callback(names["client"].close)
     assert (tmp_path / "backup.db").stat().st_size > 0
 
 
