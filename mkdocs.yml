@@ -72,6 +72,7 @@ nav:
       - develop/stability.md
       - Examples: repository/examples/README.md
   - Deploy:
+      - deploy/production.md
       - deploy/systemd.md
       - deploy/kubernetes.md
       - deploy/statefulset.md

@@ -1,0 +1,103 @@
+"""`make sizes`: three members under the limits of each size in the manual, with the store of that many pods."""
+
+import os
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from benchmarks.clients.protocol import PodJob, ready_client
+from benchmarks.full_size.objects import PODS, SCALES, load
+from benchmarks.paired import running_on
+from etcdkit.base.errors import EtcdError
+from etcdkit.transport.grpc.blocking import BlockingChannel
+from tests.e2e.repairs import CONFIRMED, INSTALLED, store_of
+from tests.ours import ours_binary
+from tests.patience import wait_until
+from tests.reference import REPOSITORY
+from tests.reference_cluster import start_reference_cluster
+from tests.small_disk import MIB
+
+pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_SIZES"), reason="it takes all cores: `make sizes` runs it")
+
+UNITS = {"": 1, "MiB": MIB, "GiB": 1024 * MIB}
+STEP_SECONDS_MAX = 600
+
+
+def read_row(name):
+    page = (REPOSITORY / "docs/deploy/production.md").read_text()
+    [row] = re.findall(rf"^\| {name} (\|.*)", page, re.MULTILINE)
+    return [int(number.replace(",", "")) * UNITS[unit] for number, unit in re.findall(r"\| ([\d,]+) (\w*)", row)]
+
+
+@contextmanager
+def updating(member, scale):
+    job = PodJob(address=member.endpoint, pods=scale.pods, per_second=scale.updates_per_second)
+    with ready_client("pods", job) as updater:
+        updater.begin()
+        yield
+        updates = updater.end()
+    print(f"\n{len(updates.times)} updates, {updates.failed} failed, the longest took {max(updates.times):.1f} s")
+    assert not updates.failed
+
+
+def reclaim_space(cluster):
+    with cluster.client(timeout=STEP_SECONDS_MAX) as client:
+        client.kv.compact(client.kv.get(PODS).header.revision, physical=True)
+    for member in cluster.members:
+        with cluster.client(member) as client:
+            client.maintenance.defragment(timeout=STEP_SECONDS_MAX)
+
+
+def repair(member):
+    """The corrupt store keeps its size, so the disk must hold two."""
+    member.stop()
+    size = store_of(member).stat().st_size
+    with store_of(member).open("r+b") as file:
+        for eighth in range(1, 8):
+            file.seek(size * eighth // 8)
+            file.write(b"\xa5" * 16384)
+    member.start(wait=False)
+    for text in (INSTALLED, CONFIRMED):
+        wait_until(lambda text=text: member.count(text), member.running.log_tail, needs=member.running.process)
+
+
+def read_hash(cluster, member, pods):
+    with cluster.client(member) as client:
+        found = wait_until(lambda: client.kv.get(PODS, prefix=True, count_only=True), ignoring=EtcdError)
+        assert found.count == pods
+        return client.maintenance.hash_kv(found.header.revision).hash
+
+
+@pytest.mark.timeout(3 * STEP_SECONDS_MAX)
+@pytest.mark.parametrize("scale", SCALES[:3], ids=lambda scale: scale.name)
+def test_a_size_of_the_manual_is_enough(scale, tmp_path):
+    pods, updates_per_second, cores, memory_bytes, quota_bytes, disk_bytes = read_row(scale.name)
+    assert (pods, updates_per_second) == (scale.pods, scale.updates_per_second)
+    with (
+        running_on(sorted(os.sched_getaffinity(0))[:cores]),
+        start_reference_cluster(
+            tmp_path,
+            3,
+            binaries=[ours_binary("etcd")] * 3,
+            flags=[f"--quota-backend-bytes={quota_bytes}"],
+            memory_bytes=memory_bytes,
+            disk_bytes=disk_bytes,
+        ) as cluster,
+    ):
+        if not cluster.members[0].memory.is_enforced:
+            pytest.skip("a memory limit needs root and cgroup v1")
+        with BlockingChannel(cluster.leader().endpoint) as channel:
+            load(channel, pods)
+        leader = cluster.leader()
+        follower = next(member for member in cluster.members if member is not leader)
+
+        with updating(leader, scale):
+            follower.kill()
+            follower.restart()
+            reclaim_space(cluster)
+            repair(follower)
+
+        assert len({read_hash(cluster, member, pods) for member in cluster.members}) == 1
+        assert not any(member.memory.kills for member in cluster.members)
+        print("peak memory, MiB:", [member.memory.peak_bytes // MIB for member in cluster.members])
