@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
@@ -143,14 +144,18 @@ def join(deployment: Deployment) -> float:
     return deployment.learner.start(deployment.is_learner_current)
 
 
-def repair(deployment: Deployment) -> float:
-    """Overwrite some pages all over the stopped learner's store, and start it."""
-    store = deployment.learner.data / "member/snap/db"
+def corrupt(store: Path) -> None:
+    """Overwrite some pages all over a store."""
     size = store.stat().st_size
     with store.open("r+b") as file:
         for eighth in range(1, 8):
             file.seek(size * eighth // 8)
             file.write(b"\xa5" * 16384)
+
+
+def repair(deployment: Deployment) -> float:
+    """Corrupt the stopped learner's store, and start it."""
+    corrupt(deployment.learner.data / "member/snap/db")
     seconds = deployment.learner.start(deployment.is_learner_current)
     if b"self-repair: installed a peer's snapshot" not in deployment.learner.log_path.read_bytes():
         raise BenchError("the member started without a peer's snapshot")

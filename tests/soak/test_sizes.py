@@ -8,6 +8,7 @@ import pytest
 
 from benchmarks.clients.protocol import PodJob, ready_client
 from benchmarks.full_size.objects import PODS, SCALES, load
+from benchmarks.full_size.steps import corrupt
 from benchmarks.paired import running_on
 from etcdkit.base.errors import EtcdError
 from etcdkit.transport.grpc.blocking import BlockingChannel
@@ -52,11 +53,7 @@ def reclaim_space(cluster):
 def repair(member):
     """The corrupt store keeps its size, so the disk must hold two."""
     member.stop()
-    size = store_of(member).stat().st_size
-    with store_of(member).open("r+b") as file:
-        for eighth in range(1, 8):
-            file.seek(size * eighth // 8)
-            file.write(b"\xa5" * 16384)
+    corrupt(store_of(member))
     member.start(wait=False)
     for text in (INSTALLED, CONFIRMED):
         wait_until(lambda text=text: member.count(text), member.running.log_tail, needs=member.running.process)
