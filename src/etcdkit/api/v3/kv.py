@@ -114,7 +114,8 @@ class KvApi:
 
     async def _compact_physically(self, call: Call, request: rpc_pb2.CompactionRequest) -> bytes:
         self._dispatcher.note_proposal(call, request)
-        answer = await self._service.call(kinds.COMPACTION, request, auth_info_of(call), lambda: not call.closed)
+        auth_info = auth_info_of(call)
+        answer = await self._service.call_for_client(kinds.COMPACTION, request, auth_info, lambda: not call.closed)
         await self._compactions.wait_finished()
         return self._header.complete(answer)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,7 @@ from etcdkit.pb.rpc_pb2 import (
 )
 from tests.unit.api.v3.unary_call import Api, UnaryCall, open_api
 from tests.unit.event_loop import run, until
+from tests.unit.transport.flow.by_hand import fill, in_use
 
 Choose = Callable[[Api], Callable[[Any], None]]
 
@@ -167,6 +169,27 @@ def test_a_compaction_answers_at_once_a_physical_one_when_it_is_done(tmp_path: P
             await api.ask(api.kv.compact, CompactionRequest(revision=6, physical=True), CompactionResponse)
 
             assert not api.server.store.is_compacting
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("physical", [False, True])
+def test_a_compaction_waits_for_admission(tmp_path, physical):
+    async def scenario():
+        async with open_api(tmp_path) as api:
+            await put(api)
+            budget = api.server.budget
+            release = fill(budget, "proposals")
+            request = CompactionRequest(revision=2, physical=physical)
+            compaction = asyncio.ensure_future(api.ask(api.kv.compact, request, CompactionResponse))
+            await until(lambda: compaction.done() or budget.proposals.waiting_count)
+            assert not compaction.done()
+
+            release()
+
+            await compaction
+            assert api.server.store.compact_revision == 2
+            assert not in_use(budget)
 
     run(scenario())
 
