@@ -123,6 +123,28 @@ def test_lists_and_uploads_above_the_budget_all_succeed(member):
         assert min(threads.map(work, range(6))) > 20 * MIB
 
 
+def test_writes_that_conflict_on_one_key_share_its_value(member):
+    conflict = pb.TxnRequest(
+        compare=[{"key": b"k0", "target": "MOD", "mod_revision": 1}],
+        success=[{"request_put": {"key": b"k0"}}],
+        failure=[{"request_range": {"key": b"k0"}}],
+    )
+    requests = wire.PREFACE + wire.frame(wire.SETTINGS, 0, 0)
+    for stream_id in range(1, 200, 2):
+        requests += wire.headers(stream_id, wire.request_fields(b"/etcdserverpb.KV/Txn"))
+        requests += wire.data(stream_id, wire.message(conflict.SerializeToString()))
+    ended = read_metric(member, "ended_streams_total")
+
+    with patient_client([member.endpoint]) as client:
+        client.maintenance.defragment()  # no value stays in a write buffer
+        last_index = client.maintenance.status().raftAppliedIndex + 100
+        with hang(member, requests):
+            wait_until(lambda: client.maintenance.status().raftAppliedIndex >= last_index, "all responses")
+
+            assert MIB < read_metric(member, 'used_bytes{kind="responses"}') < 2 * MIB
+            assert read_metric(member, "ended_streams_total") == ended
+
+
 def test_an_http_upload_that_hangs_is_ended_for_one_that_waits(member):
     ended = read_metric(member, STALLED)
     with hang(member, post(b"/v3/kv/put", b"{", 2 * MIB)):

@@ -51,6 +51,7 @@ from etcdkit.server.consensus.waiting_proposals import WaitingProposals
 from etcdkit.server.consensus.write_queue import INLINE_PROPOSALS_MAX, Commits, WriteAheadLog, WriteQueue
 from etcdkit.server.pauses import PAUSE_SECONDS
 from etcdkit.state.apply.applier import Result
+from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.request.proposal import Proposal
 
 # After this time the outbox is sent again. So followers learn this much later of a commit that only clients of the
@@ -63,6 +64,8 @@ APPLY_SECONDS_PER_TURN: Final = 0.005
 # But not this member's proposals up to this size. To receive them took longer than to apply them will, and their
 # responses share writes to sockets: to split them cost a sixth of the throughput.
 SMALL_PROPOSAL_BYTES: Final = 1024
+# They do wait after a larger response than this, so that the memory budget counts it before many more are built.
+SMALL_ANSWER_BYTES: Final = 4096
 # A timer is needed: while the backend is congested, there may be no other event that starts a turn.
 CONGESTION_POLL_SECONDS: Final = 0.005
 
@@ -462,7 +465,7 @@ class RaftLoop:
         if self._unfinished_began >= 0.0:
             began, self._unfinished_began = self._unfinished_began, -1.0
         for entry in apply.entries:
-            if ended > give_back_at and (entry.request is None or len(entry.data) > SMALL_PROPOSAL_BYTES):
+            if ended > give_back_at and (not _is_small_proposal(entry) or _ends_with_large_answer(results)):
                 self._has_postponed = True
                 apply = self._put_back(apply, entry)
                 break
@@ -505,6 +508,15 @@ class RaftLoop:
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done
+
+
+def _is_small_proposal(entry: Entry) -> bool:
+    return entry.request is not None and len(entry.data) <= SMALL_PROPOSAL_BYTES
+
+
+def _ends_with_large_answer(results: list[tuple[int, Result | None]]) -> bool:
+    last = results[-1][1] if results else None
+    return isinstance(last, Answer) and last.size > SMALL_ANSWER_BYTES
 
 
 def _record(times: Stopwatch, entry: Entry, result: Result | None, seconds: float) -> None:

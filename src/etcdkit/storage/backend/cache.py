@@ -19,6 +19,8 @@ from typing import Final
 VERSION_BYTES_MAX: Final = 8 * 1024 * 1024
 # Memory that an item takes besides its value: the key and the dict entry.
 ITEM_BYTES: Final = 150
+# A smaller value is not cached when it is read alone: its copies cost little.
+SHARED_BYTES_MIN: Final = 32 * 1024
 
 Fetch = Callable[[Sequence[bytes]], list[bytes | None]]
 
@@ -43,6 +45,10 @@ class ValueCache:
             return [young[key] for key in keys]
         except KeyError:
             return self._get_mixed(keys, fetch)
+
+    def share(self, key: bytes, value: bytes) -> bytes:
+        """Return the cached copy of a value that was just read, so that many responses need only one."""
+        return self.get_many([key], lambda _: [value])[0] or value
 
     def clear(self) -> None:
         self._young = {}

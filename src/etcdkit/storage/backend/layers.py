@@ -23,7 +23,7 @@ from etcdkit.base import system
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
-from etcdkit.storage.backend.cache import ValueCache
+from etcdkit.storage.backend.cache import SHARED_BYTES_MIN, ValueCache
 from etcdkit.storage.backend.checksums.verifier import Verifier
 from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
@@ -123,10 +123,17 @@ class Layers:
             value = self._frozen[bucket].get(key, _MISSING)
             if value is _MISSING:
                 try:
-                    return self._read_record(key) if bucket == buckets.KEY else self._reader.get(bucket, key)
+                    return self._read_shared(key) if bucket == buckets.KEY else self._reader.get(bucket, key)
                 except (lmdb.Error, StorageError) as error:
                     self._poison(error)
         return value  # type: ignore[no-any-return]
+
+    def _read_shared(self, record: bytes) -> bytes | None:
+        """Writes that conflict on one key all return its value, and their responses cannot wait for memory."""
+        value = self._read_record(record)
+        if value is None or len(value) < SHARED_BYTES_MIN:
+            return value
+        return self._cache.share(record, value)
 
     def _read_record(self, record: bytes) -> bytes | None:
         """Return a record of the bucket `key` that is in neither buffer."""
