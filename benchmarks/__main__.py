@@ -75,7 +75,7 @@ def main(arguments: list[str]) -> int:
         print("interrupted; everything that was started has ended", file=sys.stderr)
         return EXIT_INTERRUPTED
     show(run)
-    show_stores(run, [one for one in scenarios if isinstance(one, KubernetesStore)], is_quick=options.quick)
+    show_stores(run, [one for one in scenarios if isinstance(one, KubernetesStore)])
     has_failed = any(result.failure for result in run.results)
     if options.write and not has_failed:
         write_page(run, about, is_failover=options.only == "failover")
@@ -147,13 +147,10 @@ def show(run: Run) -> None:
         print(f"* {note}")
 
 
-def show_stores(run: Run, stores: list[KubernetesStore], *, is_quick: bool) -> None:
+def show_stores(run: Run, stores: list[KubernetesStore]) -> None:
     """Print the tables of the Kubernetes stores as Markdown, for docs/start/benchmarks.md."""
     for store in stores:
         print(f"\n{store.scale.name}:\n\n{tables.steps_table(run, store)}")
-    complete = [store for store in stores if store.steps == STEPS]
-    if complete and not is_quick:
-        print(f"\nOne member of ours, in MiB:\n\n{tables.planning_table(run, complete)}")
 
 
 def end_as_by_ctrl_c(number: int, frame: FrameType | None) -> None:

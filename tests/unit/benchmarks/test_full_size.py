@@ -27,8 +27,6 @@ def test_every_step_has_its_figures(tmp_path):
     assert [result.failure for result in run.results if result.failure] == []
     assert all(result.median(Contender.OURS) > 0 and not result.samples[Contender.ETCD] for result in run.results)
     assert len(tables.steps_table(run, store).splitlines()) == 2 + len(store.rows)
-    name, pods, *sizes = tables.planning_table(run, [store]).splitlines()[-1].strip("| ").split(" | ")
-    assert (name, pods) == ("tiny", "600") and all(int(size.replace(",", "")) > 3 for size in sizes)
 
 
 def test_a_failed_step_costs_one_row_and_refused_updates_are_counted(tmp_path):
