@@ -3,13 +3,14 @@
 import asyncio
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from etcdkit import AsyncClient, Closed, NotSent, Unreachable
 from etcdkit.client.rpc import AsyncRpcClient
 from etcdkit.testing import EtcdServer
-from tests.client_halves import HALVES, beside, done, in_loop, in_thread, until_count
+from tests.client_halves import HALVES, beside, block, done, in_loop, in_thread, until_count
 from tests.e2e.client.test_client_endings import open_sockets
 from tests.patience import PATIENCE_SECONDS, until
 from tests.reference import free_port
@@ -54,6 +55,35 @@ async def test_an_update_ends_between_its_read_and_its_write(client):
             client.update("never", change if isinstance(client, AsyncClient) else lambda _: client.close() or "")
         )
     assert await done(client.get("never")) is None
+
+
+@in_loop
+async def test_a_block_inside_an_update_does_not_end_it(client):
+    def change(old):
+        with client:
+            return str(client.count("absent/"))
+
+    async def change_async(old):
+        async with client:
+            return str(await client.count("absent/"))
+
+    sockets = open_sockets()
+    async with block(client):
+        written = await done(client.update("nested", change_async if isinstance(client, AsyncClient) else change))
+        assert (await done(client.get("nested"))) == written
+
+    await until(lambda: open_sockets() <= sockets)
+
+
+def test_the_end_of_a_block_in_another_thread_ends_an_update(server):
+    client = server.client(timeout=PATIENCE_SECONDS)
+
+    def leave_block():
+        with client:
+            return "1"
+
+    with ThreadPoolExecutor() as threads, pytest.raises(NotSent, match="the client was closed"):
+        client.update("never", lambda _: threads.submit(leave_block).result())
 
 
 @in_loop

@@ -116,7 +116,9 @@ class AsyncClient:
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        await self.close()
+        # The function of an `update` may have a block of its own, and the update must still write.
+        if not self._lifecycle.is_caller_in_transaction():
+            await self.close()
 
     async def close(self) -> None:
         """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.

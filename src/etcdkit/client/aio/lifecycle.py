@@ -27,6 +27,13 @@ class AsyncLifecycle:
         # Home and caller of all that `close` waits for. Entries leave with a plain `pop`, before which no signal
         # handler can run.
         self.unsettled: dict[object, tuple[object, object]] = {}
+        self.transactions: dict[object, object] = {}  # the caller of each running `update` or `transact`
+
+    def note_transaction(self, ticket: object) -> None:
+        self.transactions[ticket] = current_caller()
+
+    def is_caller_in_transaction(self) -> bool:
+        return current_caller() in self.transactions.copy().values()
 
     def note_unsettled(self, ticket: object) -> None:
         self.unsettled[ticket] = current_home(), current_caller()

@@ -146,6 +146,7 @@ async def run_transaction(
     while True:
         stm = AsyncStm(client, attempts, when)
         try:
+            client._lifecycle.note_transaction(stm)
             result: Value = await resolve(work(stm))
             if not stm._is_compacted and await stm._commit():
                 return result
@@ -154,6 +155,7 @@ async def run_transaction(
                 raise
         finally:
             stm._is_over = True
+            client._lifecycle.transactions.pop(stm, None)
         await attempts.pause()
 
 

@@ -117,7 +117,9 @@ class Client:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        self.close()
+        # The function of an `update` may have a block of its own, and the update must still write.
+        if not self._lifecycle.is_caller_in_transaction():
+            self.close()
 
     def close(self) -> None:
         """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.
