@@ -324,11 +324,14 @@ class Waiters:
 
 def surely(call):
     """A write may meet an election."""
-    for _ in range(100):
-        with suppress(EtcdError):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while True:
+        try:
             return call()
+        except EtcdError:
+            if time.monotonic() > deadline:
+                raise
         time.sleep(REST_SECONDS)
-    return call()
 
 
 def restore(cluster, program, snapshot):
@@ -426,10 +429,11 @@ LONG: Final = (
     *SHORT,
     "ours secured haproxy",
     "ours plain nginx",
-    "real plain direct",
-    "real secured direct",
     "3.7.4 plain direct",
     "3.7.4 secured direct",
+    # Last, because the waiters of a run that ends with the panic keep retrying.
+    "real plain direct",
+    "real secured direct",
 )
 # The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
 RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if IS_LONG else SHORT.items())
