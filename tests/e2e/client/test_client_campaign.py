@@ -235,7 +235,7 @@ class Follower(threading.Thread):
         super().__init__(daemon=True)
         self._client = client
         self.seen = []
-        self.is_restored = False
+        self.error = None
         self.start()
 
     def run(self):
@@ -243,11 +243,12 @@ class Follower(threading.Thread):
             try:
                 for event in events:
                     self.seen.append((event.kv.mod_revision, event.kv.text))
-            except Restored:
-                self.is_restored = True
+            except EtcdError as error:
+                self.error = error
 
     def wait_revision(self, revision):
-        wait_until(lambda: self.seen and self.seen[-1][0] >= revision, "the watch has seen the last write")
+        wait_until(lambda: self.error or (self.seen and self.seen[-1][0] >= revision), "the watch has the last write")
+        assert self.error is None
 
 
 class Waiters:
@@ -315,9 +316,10 @@ class Waiters:
                 wait_until(lambda: not any(thread.is_alive() for thread in self._threads), "all waiters end")
             else:
                 while late := [name for name, texts in list(self._seen.items()) if text not in texts]:
-                    assert time.monotonic() < began_at + GO_ON_SECONDS, f"round {text}: {late} do not go on"
+                    assert time.monotonic() < began_at + PATIENCE_SECONDS, f"round {text}: {late} do not go on"
                     time.sleep(REST_SECONDS)
                 self.seconds.append(round(time.monotonic() - began_at, 1))
+                assert self.seconds[-1] < GO_ON_SECONDS, f"round {text}: they went on late: {self.seconds}"
                 surely(self._gate.acquire)
             chief.release()
 
@@ -478,7 +480,7 @@ def test_promises_hold_while_members_fail(setting, http2, tmp_path):
 
         restore(cluster, program, tmp_path / "db")
         waiters.check()
-        wait_until(lambda: all(follower.is_restored for follower in followers), "the watches have raised")
+        wait_until(lambda: all(isinstance(each.error, Restored) for each in followers), "the watches have raised")
         wait_until(lambda: not mirror.snapshot() and mirror.error is None, "the mirror is empty again")
         waiters.check(is_last=True)
         print("at the start, after each fault and after the restore, waiters went on after", waiters.seconds, "s")
