@@ -65,7 +65,8 @@ class TaskOwner:
         if refuse is None or not isinstance(error, Exception) or is_fatal(error):
             self.fail(error)
         elif isinstance(error, EtcdError):
-            refuse(error)
+            # The frames hold the request, and often the future that holds the error: a reference cycle.
+            refuse(error.with_traceback(None))
         else:
             refuse(unexpected(error))
             report_failure("a request", error)

@@ -100,7 +100,7 @@ class HttpBridge:
         else:
             exchange.end()
         finally:
-            exchange.flow = None  # a reference cycle would wait for the garbage collector, which runs rarely
+            exchange.flow = exchange.task = None  # reference cycles wait for the garbage collector, which runs rarely
 
 
 class _Exchange:

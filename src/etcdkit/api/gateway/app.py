@@ -247,27 +247,28 @@ def _too_late() -> EtcdError:
     return EtcdError("context deadline exceeded", DEADLINE_EXCEEDED)
 
 
-async def _race(work: Awaitable[Result], gone: Awaitable[None]) -> Result:
-    """Return or raise the result of `work`; raise Gone if `gone` finishes first."""
-    async with asyncio.TaskGroup() as group:
-        working = group.create_task(_settle(work))
-        waiting = group.create_task(_settle(gone))
+async def _race(work: Awaitable[None], gone: Awaitable[None]) -> None:
+    """Wait for `work`, and raise its error; raise Gone if `gone` finishes first."""
+    errors: list[Exception] = []
+    working = asyncio.create_task(_settle(work, errors))
+    waiting = asyncio.create_task(_settle(gone, []))
+    try:
         await asyncio.wait({working, waiting}, return_when=asyncio.FIRST_COMPLETED)
+    finally:  # a cancelled TaskGroup of Python 3.11 would leave a reference cycle with the response
         working.cancel()
         waiting.cancel()
+        await asyncio.wait({working, waiting})
     if working.cancelled():
         raise Gone
-    value, error = working.result()
-    if error is not None:
-        raise error
-    return value  # type: ignore[return-value]
+    if errors:
+        raise errors.pop()  # in a variable or a task, the error would form a reference cycle with the request
 
 
-async def _settle(work: Awaitable[Result]) -> tuple[Result | None, Exception | None]:
+async def _settle(work: Awaitable[None], errors: list[Exception]) -> None:
     try:
-        return await work, None
-    except Exception as error:  # passed on to the code that waits for the race
-        return None, error
+        await work
+    except Exception as error:
+        errors.append(error)
 
 
 async def _respond(exchange: Exchange, status: int, headers: list[tuple[bytes, bytes]], body: bytes) -> None:

@@ -7,6 +7,7 @@ can wait for a slow client; and all of them while clients have limits or reads a
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
@@ -70,7 +71,8 @@ class PlainKeys:
         visit = self._begin(request, reply)
         outcome = self._keys.handle(request)
         if isinstance(outcome, Proposed):
-            self._send_later(reply, outcome, visit)
+            outcome.respond = partial(self._send, reply, visit)
+            reply.on_gone = outcome.abandon
         elif isinstance(outcome, Waiting):
             self._tell_events(reply, outcome)
         else:
@@ -101,18 +103,14 @@ class PlainKeys:
         """Return everything that the response to a read depends on: the tree, and the values in the headers."""
         return self._v2store.current_index, self._keys.raft_state(), date_line()
 
-    def _send_later(self, reply: PlainReply, proposed: Proposed, visit: V2Visit | None) -> None:
-        def send(response: HttpResponse) -> None:
-            if visit is not None:
-                visit.note_end(response, reply.is_open)
-            reply.send(response.status, self._fields + response.fields, response.body)
-
-        proposed.respond = send
-        reply.on_gone = proposed.abandon
+    def _send(self, reply: PlainReply, visit: V2Visit | None, response: HttpResponse) -> None:
+        if visit is not None:
+            visit.note_end(response, reply.is_open)
+        reply.send(response.status, self._fields + response.fields, response.body)
 
     def _tell_events(self, reply: PlainReply, waiting: Waiting) -> None:
         client = _WaitingClient(reply, waiting)
-        reply.on_gone = waiting.forget
+        reply.on_gone = client.forget
         reply.start(waiting.head.status, self._fields + waiting.head.fields)
         waiting.watcher.wake = client.tell
         client.tell()  # events that happened before
@@ -131,3 +129,9 @@ class _WaitingClient:
         if waiting is not None and waiting.watcher.is_over:
             self._waiting = None  # its watcher refers to this object: only the garbage collector would free them
             self._reply.end(waiting.take_body())
+
+    def forget(self) -> None:
+        """The client has disconnected."""
+        waiting, self._waiting = self._waiting, None
+        if waiting is not None:
+            waiting.forget()

@@ -124,25 +124,24 @@ class Dispatcher:
 
     def answer_later(self, call: Call, work: Awaitable[bytes]) -> None:
         """Answer `call` with the message that `work` returns, or with the EtcdError that it raises."""
+        began = 0.0 if self._slow_calls is None else self._slow_calls.clock()
+        self.start(call, self._wait_and_answer(call, work, began))
 
+    async def _wait_and_answer(self, call: Call, work: Awaitable[bytes], began: float) -> None:
+        # Not a nested function: mypyc compiles those into reference cycles, which would keep the call's connection.
+        try:
+            message = await work
+        except EtcdError:
+            self._tell_if_slow(call, began)
+            raise
+        self._tell_if_slow(call, began)
+        self.on_large_answer(call, len(message))
+        call.respond(message)
+
+    def _tell_if_slow(self, call: Call, began: float) -> None:
         slow = self._slow_calls
-        began = 0.0 if slow is None else slow.clock()
-
-        async def wait_and_answer() -> None:
-            try:
-                message = await work
-            except EtcdError:
-                tell_if_slow()
-                raise
-            tell_if_slow()
-            self.on_large_answer(call, len(message))
-            call.respond(message)
-
-        def tell_if_slow() -> None:
-            if slow is not None and slow.is_slow(slow.clock() - began):
-                slow.tell(call, None, slow.clock() - began)
-
-        self.start(call, wait_and_answer())
+        if slow is not None and slow.is_slow(slow.clock() - began):
+            slow.tell(call, None, slow.clock() - began)
 
     def start(self, call: Call, work: Coroutine[object, object, None]) -> None:
         """Run `work` as a task; `call` fails with the EtcdError that it raises."""

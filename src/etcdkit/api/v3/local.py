@@ -106,6 +106,7 @@ class LocalMethods:
             count.ended(CANCELED)  # only if it has no other status yet
             call.closed = True
             call.release_response()
+            del call  # its error refers to this frame
 
     def open(self, path: bytes, origin: Origin) -> LocalStream:
         """Start a streaming call. Raise EtcdError."""
@@ -249,7 +250,7 @@ class LocalStream(LocalCall):
         while not self._messages:
             if self._is_over:
                 if self._error is not None:
-                    raise self._error
+                    raise EtcdError(self._error.text, self._error.code)  # a copy: its traceback refers to this object
                 return None
             self._changed.clear()
             await self._changed.wait()
@@ -280,6 +281,7 @@ class LocalStream(LocalCall):
             self._error = self._error or EtcdError("context canceled", CANCELED)
             self._wake()
             self._handler.on_close(0 if was_over else CANCELLED)
+            del self._handler  # it refers to this object
 
     def __enter__(self) -> LocalStream:
         return self

@@ -87,6 +87,7 @@ class WaitingCall:
         self._is_over = True
         if self._task is not None:
             self._task.cancel()
+            self._task = None  # its exception refers to this object
 
     def on_drain(self) -> None:
         self._has_room.set()

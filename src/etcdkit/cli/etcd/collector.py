@@ -4,6 +4,9 @@ Objects that exist after the start live as long as the process. A garbage collec
 takes 100 ms per million keys, so they are frozen. The young generation consists of the objects of thousands of new
 streams; its collection blocks the event loop for about a microsecond per object.
 
+The collector counts objects, not bytes, so a reference cycle can keep a large request for days. Calls and connections
+must break their cycles when they end: tests/e2e/limits/test_garbage.py checks that.
+
 The settings apply to the whole process, so the command makes them, not the library, which other programs may embed.
 """
 

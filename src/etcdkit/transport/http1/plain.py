@@ -205,6 +205,7 @@ class PlainReply:
         if self.is_open:
             self.is_open = False
             self.on_gone()
+        self.on_gone, self.on_finished = _nothing, None  # they refer to this object
 
     def _finish(self) -> None:
         self.is_open = False

@@ -38,7 +38,7 @@ from typing import Any, Final, cast
 import httptools
 from starlette.types import Message, Receive, Scope, Send
 from uvicorn import Config
-from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
 from etcdkit.transport.flow.budget import Budget
@@ -205,6 +205,7 @@ class GuardedHttp(HttpToolsProtocol):
         self._must_close = False  # after the plain reply in progress
         self._half_closed_timer: asyncio.TimerHandle | None = None
         self._memory: HttpFlow | None = None
+        self._running: RequestResponseCycle | None = None  # the request whose response is in progress
         self._out: Gathered
         self._plain_reply: PlainReply
         self._front = server.make_front(self.data_received)
@@ -242,11 +243,21 @@ class GuardedHttp(HttpToolsProtocol):
         self._rest = b""
         self._plain_reply.lose()
         self._release_buffered()
-        # Only the garbage collector frees this object, and it runs rarely. A head of tiny fields takes a megabyte.
-        is_head_in_use = self.cycle is not None and self.cycle.scope is self.scope and not self.cycle.response_complete
-        if self.headers and not is_head_in_use:
-            self.headers.clear()
+        self._unset_keepalive_if_required()  # uvicorn leaves that timer running after a reset
+        if self._running is not None:
+            self.cycle = self._running  # else uvicorn tells only the last of several pipelined requests
         super().connection_lost(exc)
+        self._drop_references()
+
+    def _drop_references(self) -> None:
+        """Break the reference cycles through this object: the garbage collector runs too rarely to free it."""
+        self._cut_off = True
+        self.app = self._server.app
+        del self.parser
+        self.pipeline.clear()
+        if self._front is not None:
+            self._front = None
+            del self.data_received
 
     def eof_received(self) -> bool:  # type: ignore[override]
         """Return whether the connection stays open: only while a complete request still waits for its response."""
@@ -399,7 +410,8 @@ class GuardedHttp(HttpToolsProtocol):
             except httptools.HttpParserUpgrade as upgrade:
                 if not self._must_repeat_head:
                     self._release_buffered()  # this protocol hears no more of the connection
-                    return self.handle_websocket_upgrade()
+                    self.handle_websocket_upgrade()
+                    return self._drop_references()
                 self._must_repeat_head = False
                 piece = self._head_without_upgrade() + piece[upgrade.args[0] :]
 
@@ -461,6 +473,10 @@ class GuardedHttp(HttpToolsProtocol):
 
     # ---- responses
 
+    def _start_asgi_task(self, cycle: RequestResponseCycle, app: Any) -> None:
+        self._running = cycle
+        super()._start_asgi_task(cycle, app)
+
     async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Run the application; add a Date to its response, and send no chunks to an HTTP/1.0 client."""
 
@@ -485,6 +501,7 @@ class GuardedHttp(HttpToolsProtocol):
                 raise
 
     def on_response_complete(self) -> None:
+        self._running = None
         self._out.flush()
         super().on_response_complete()
         if self._is_half_closed and self.cycle.response_complete:
