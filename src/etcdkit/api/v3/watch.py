@@ -237,6 +237,9 @@ class WatchApi:
                 self._block(handler)
 
     def _on_granted(self, handler: WatchCall) -> None:
+        if handler.call.closed:  # when thousands of calls end at once, `on_close` comes many turns later
+            self.closed(handler)
+            return
         self._granted[handler] = GRANTED_STEPS_MAX
         self._unblock(handler)
         self._step_soon()

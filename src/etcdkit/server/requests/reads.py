@@ -23,7 +23,7 @@ from etcdkit.server.metrics.source import APPLY_BUCKETS, Histograms
 from etcdkit.server.requests.read_index import QUORUM_ONLY, Read, ReadQueue
 from etcdkit.server.requests.request_times import RANGE, READONLY_TXN
 from etcdkit.server.requests.responses import Responses
-from etcdkit.server.requests.sliced_reads import LargeRead, SlicedReads
+from etcdkit.server.requests.sliced_reads import CANCELLED_AT_ONCE_MAX, LargeRead, SlicedReads
 from etcdkit.server.requests.slow_reads import SlowReads
 from etcdkit.server.requests.write_admission import CHECK_SECONDS
 from etcdkit.state.apply.applier import Result
@@ -199,7 +199,7 @@ class Reads:
         """Add the read's result, unless it goes on in slices or waits for room. Return its work, in bytes."""
         if self._responses.is_cancelled(read.call_id):
             results.append((read.call_id, Canceled()))
-            return CALL_BYTES
+            return ANSWERED_BYTES_MAX // CANCELLED_AT_ONCE_MAX
         began = 0.0 if self._range_seconds is None else self._stopwatch()
         result = self._read(read)
         if result is None:

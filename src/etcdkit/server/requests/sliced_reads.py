@@ -25,6 +25,8 @@ from etcdkit.transport.flow.scheduler import FairQueue
 # Reads in progress. More would not be faster, because one thread does all the work; with one, a long read would delay
 # all others.
 READS_AT_ONCE_MAX: Final = 4
+# Cancelled reads that end in one turn. A lost connection can leave thousands.
+CANCELLED_AT_ONCE_MAX: Final = 64
 
 
 class LargeRead:
@@ -77,9 +79,16 @@ class SlicedReads:
 
     def drop_cancelled(self) -> None:
         """Withdraw the claims of cancelled reads, so that no stalled stream is ended for them."""
-        for read in [read for read in self._without_room if self._is_cancelled(read.call_id)]:
-            del self._without_room[read]
-            self._end(read, Canceled())
+        self._drop([read for read in self._without_room if self._is_cancelled(read.call_id)])
+
+    def _drop(self, reads: list[LargeRead]) -> None:
+        for _ in range(min(len(reads), CANCELLED_AT_ONCE_MAX)):
+            read = reads.pop()
+            if read in self._without_room:
+                del self._without_room[read]
+                self._end(read, Canceled())
+        if reads:
+            self._call_soon(partial(self._drop, reads))
 
     def take_all(self) -> list[int]:
         """Remove all unfinished reads and return their call ids: the member stops."""

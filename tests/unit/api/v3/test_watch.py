@@ -295,6 +295,20 @@ def test_with_a_full_budget_a_few_older_events_need_no_grant(server, size, waits
     assert not in_use(server.budget)
 
 
+def test_a_call_that_was_reset_while_it_waited_gets_no_events(server):
+    server.put(b"a", bytes(RATION_BYTES))
+    release, call = fill(server.budget, "streams"), FakeCall()
+    server.open(call).on_message(create(key=b"a", start_revision=1))
+    server.turns.run()
+    assert hear(call)[0].created
+
+    call.closed = True
+    release()
+    server.turns.run()
+
+    assert not call.written and not in_use(server.budget)
+
+
 def test_a_paused_call_can_cancel_a_watch_and_leaves_nothing_when_it_ends(server: Server) -> None:
     server.put(b"a", bytes(RATION_BYTES))
     fill(server.budget, "streams")

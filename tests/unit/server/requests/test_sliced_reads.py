@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Generator
 
 from etcdkit.base.errors import Canceled, Compacted
-from etcdkit.server.requests.sliced_reads import READS_AT_ONCE_MAX, LargeRead, SlicedReads
+from etcdkit.server.requests.sliced_reads import CANCELLED_AT_ONCE_MAX, READS_AT_ONCE_MAX, LargeRead, SlicedReads
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.mvcc.counters import Counters
@@ -156,6 +156,22 @@ def test_a_stop_takes_those_who_wait_to_begin_too() -> None:
         turns.start(call_id, 3)
 
     assert turns.reads.take_all() == readers
+
+
+def test_many_cancelled_reads_end_over_several_turns_and_each_once():
+    turns = Turns()
+    release = fill(turns.budget, "lists")
+    turns.gone = set(range(5 * CANCELLED_AT_ONCE_MAX))
+    for call_id in turns.gone:
+        turns.start(call_id, 2, size=20 * MIB)
+
+    turns.reads.drop_cancelled()
+    assert len(turns.delivered) == CANCELLED_AT_ONCE_MAX
+    turns.reads.drop_cancelled()
+    release()
+    turns.turn_until_quiet()
+
+    assert sorted(turns.call_ids()) == sorted(turns.gone) and not in_use(turns.budget)
 
 
 def test_reads_without_room_leave_their_places_to_others() -> None:
