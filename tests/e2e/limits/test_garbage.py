@@ -101,6 +101,7 @@ def cluster(tmp_path_factory):
                 client.kv.put(b"k%d" % number, bytes(MIB))
         for call in CALLS.values():  # the first calls import modules and fill caches
             call_and_reset(running, *call)
+        count_objects(running)
         yield running
 
 
