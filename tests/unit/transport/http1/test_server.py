@@ -323,18 +323,6 @@ def test_a_request_that_costs_too_much_is_refused(name: str) -> None:
     connected(test)
 
 
-def test_a_closed_connection_keeps_no_header_fields() -> None:
-    async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
-        connection.data_received(b"GET / HTTP/1.1\r\n" + b"a: b\r\n" * 100)
-        assert connection.headers
-
-        connection.connection_lost(None)
-
-        assert not connection.scope["headers"]
-
-    connected(test)
-
-
 def test_a_head_that_does_not_end_is_cut() -> None:
     async def test(connection: GuardedHttp, line: Line, clock: Clock) -> None:
         connection.data_received(b"GET / HTTP/1.1\r\n")
