@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.isolation import is_fatal, report_failure
+from etcdkit.base.tracebacks import without_frames
 
 ResultT = TypeVar("ResultT")
 
@@ -65,8 +66,7 @@ class TaskOwner:
         if refuse is None or not isinstance(error, Exception) or is_fatal(error):
             self.fail(error)
         elif isinstance(error, EtcdError):
-            # The frames hold the request, and often the future that holds the error: a reference cycle.
-            refuse(error.with_traceback(None))
+            refuse(without_frames(error))
         else:
             refuse(unexpected(error))
             report_failure("a request", error)

@@ -1,4 +1,7 @@
-"""An ended call or connection is freed at once: what waits for the garbage collector is outside the memory budget."""
+"""An ended call or connection is freed at once: what waits for the garbage collector is outside the memory budget.
+
+Compiled functions keep no variables in their frames, so some cycles show only after `ETCDKIT_PURE=1 make dev`.
+"""
 
 import base64
 import json
@@ -80,6 +83,8 @@ CALLS = {
     "v2 stream": (get(b"/v2/keys/a?wait=true&stream=true"), b"200"),
     "list": (grpc(b"/etcdserverpb.KV/Range", LIST), bytes(100)),
     "failed put": (grpc(b"/etcdserverpb.KV/Put", pb.PutRequest(key=b"a", lease=5)), RESPONSE),
+    "failed get": (grpc(b"/etcdserverpb.KV/Range", pb.RangeRequest(key=b"a", revision=1 << 40)), RESPONSE),
+    "failed revoke": (grpc(b"/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=5)), RESPONSE),
     "failed login": (grpc(b"/etcdserverpb.Auth/Authenticate", pb.AuthenticateRequest(name=b"a")), RESPONSE),
     "time to live": (grpc(b"/etcdserverpb.Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=LEASE)), RESPONSE),
     "keep-alive": (grpc(b"/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=LEASE)), RESPONSE),

@@ -25,6 +25,7 @@ from google.protobuf.message import DecodeError
 
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import INTERNAL, EtcdError, LeaseNotFound, NoLeader
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.base.varint import encode_varint
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.call import Call
@@ -199,7 +200,7 @@ class KeepAliveCall:
         try:
             self._permission.check_renew(self._call, lease_id)
         except EtcdError as error:
-            answer(error)
+            answer(without_frames(error))
         else:
             was_quiet = self._recent.add(self._call.peer)
             if was_quiet and not self._is_first:

@@ -16,6 +16,7 @@ from typing import Final
 from etcdkit.base.errors import AuthOldRevision, Canceled, EtcdError, InvalidAuthToken, Stopped, Timeout, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.request_ids import RequestIdGenerator
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.metrics.histogram import observe_child
@@ -328,6 +329,6 @@ class Reads:
 def _to_refusal(error: Exception) -> EtcdError:
     """Return the client's error. A read that failed because of a bug changed nothing, so the member continues."""
     if isinstance(error, EtcdError):
-        return error
+        return without_frames(error)
     report_failure("a read", error)
     return unexpected(error)

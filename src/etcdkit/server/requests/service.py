@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from etcdkit.base.errors import EtcdError, InvalidAuthToken, NoSpace, RequestTooLarge, RequestTooManyRequests, Stopped
 from etcdkit.base.request_ids import RequestIdGenerator
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.server.consensus.loop import RaftLoop
@@ -114,7 +115,7 @@ class Service:
             self._propose(call_id, kind, request, body, auth_info)
         except EtcdError as error:
             self._admission.release(call_id)
-            self._responses.deliver([(call_id, error)])
+            self._responses.deliver([(call_id, without_frames(error))])
 
     def _propose(
         self, call_id: int, kind: int, request: Any, body: bytes, auth_info: AuthInfo | None, *, as_leader: bool = False

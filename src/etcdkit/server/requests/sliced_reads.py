@@ -15,6 +15,7 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import Canceled, EtcdError
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer, Steps
 from etcdkit.state.mvcc.counters import Counters
@@ -150,7 +151,7 @@ class SlicedReads:
             answer: Answer = done.value
             return answer
         except EtcdError as error:
-            return error
+            return without_frames(error)
         read.built_bytes += self._counters.listed_bytes - listed_before
         return None
 

@@ -28,6 +28,7 @@ from typing import Any
 
 from etcdkit.base.errors import Corrupt, EtcdError, NoSpace
 from etcdkit.base.invariant import InvariantError
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.pb import raft_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Entry, Snapshot
 from etcdkit.state.alarm import CORRUPT, NOSPACE, AlarmStore
@@ -196,7 +197,7 @@ class Applier:
                     if result is None:
                         return self._run_slice(self._begin(index, proposal), entry)
             except EtcdError as error:
-                result = error
+                result = without_frames(error)
         if is_new:
             self._consistent_index = index
             self._backend.end_entry(index, entry.term)
@@ -240,7 +241,7 @@ class Applier:
             if unfinished.is_awaited:
                 result = stop.value
         except EtcdError as error:
-            result = error
+            result = without_frames(error)
         self._unfinished = None
         self._term = entry.term
         self._finish(entry.index, entry.term)

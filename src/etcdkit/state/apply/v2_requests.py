@@ -9,6 +9,7 @@ import json
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError
+from etcdkit.base.tracebacks import without_frames
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.mvcc.answer import Answer
 from etcdkit.state.v2store import V2Error, V2Event, V2Store
@@ -38,7 +39,7 @@ def apply_request(v2store: V2Store, membership: ClusterMembership, request: Requ
         try:
             return apply_keys_request(v2store, request)
         except V2Error as error:
-            return error
+            return without_frames(error)
     if request.method == "PUT" and path.startswith("/0/members/") and path.endswith("/attributes"):
         attributes = json.loads(value)
         member_id = int(path.split("/")[3], 16)
