@@ -12,7 +12,7 @@ from typing import Final, Protocol
 
 from starlette.datastructures import Headers
 from starlette.requests import cookie_parser
-from starlette.types import Receive, Scope, Send
+from starlette.types import Message, Receive, Scope, Send
 
 from etcdkit.transport.flow.http import HttpFlow, find_flow
 
@@ -126,10 +126,16 @@ class WebSocketExchange:
     async def write(self, piece: bytes) -> None:
         line = piece.removesuffix(b"\n")
         if line:
-            await self._send({"type": "websocket.send", "text": line.decode("utf-8", "replace")})
+            await self._send_frame({"type": "websocket.send", "text": line.decode("utf-8", "replace")})
 
     async def finish(self) -> None:
-        await self._send({"type": "websocket.close", "code": 1000})
+        await self._send_frame({"type": "websocket.close", "code": 1000})
+
+    async def _send_frame(self, message: Message) -> None:
+        try:
+            await self._send(message)
+        except OSError:  # how an ASGI server reports a closed connection
+            raise Gone from None
 
 
 def _find_cookie_token(scope: Scope) -> str:

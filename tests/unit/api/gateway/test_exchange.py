@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from uvicorn.protocols.utils import ClientDisconnected
 
 from etcdkit.api.gateway.exchange import Gone, HttpExchange, WebSocketExchange
 from etcdkit.api.gateway.origin import HttpOrigin
@@ -88,3 +89,16 @@ def test_the_cookie_is_a_token_unless_another_origin_sends_it(scheme, origin, pr
         assert HttpOrigin(exchange.headers, "").metadata(b"authorization") == token
 
     run(scenario())
+
+
+def test_a_send_to_a_closed_socket_means_that_the_client_is_gone():
+    async def send(message):
+        raise ClientDisconnected
+
+    client = FakeClient("/")
+    exchange = WebSocketExchange(client.scope | {"subprotocols": []}, client.receive, send)
+
+    with pytest.raises(Gone):
+        run(exchange.write(b"line\n"))
+    with pytest.raises(Gone):
+        run(exchange.finish())
