@@ -47,7 +47,7 @@ from tests.e2e.repairs import (
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference import read_page, reference_binary
 from tests.small_disk import MIB
-from tests.unit.storage.stored import change_in_place
+from tests.unit.storage.stored import change_in_place, empty_key_in_place
 
 RESCUE = "etcdutl snapshot restore"
 
@@ -88,6 +88,20 @@ def test_a_running_member_exits_and_comes_back_with_its_id(tmp_path):
         wait_until(lambda: not old_store_of(member).exists())
         member.restart()
         assert [count_repairs(each) for each in cluster.members] == [1, 0, 0]
+
+
+def test_a_newest_record_without_a_key_is_repaired(tmp_path):
+    with start_cluster(tmp_path) as cluster:
+        member = cluster.members[0]
+        put_keys(cluster, member, "key")
+        newest = max(revision for _, revision in read_keys(cluster, member).values())
+        member.stop()
+        empty_key_in_place(store_of(member), encode_revision(newest, 0))
+
+        member.start()
+
+        check_same_keys(cluster, 25)
+        assert count_repairs(member) == 1
 
 
 def test_writes_during_a_repair_cause_no_second_snapshot(tmp_path):

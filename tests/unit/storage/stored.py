@@ -38,6 +38,11 @@ def change_in_place(path, old, new):
             file.write(new)
 
 
+def empty_key_in_place(path, key):
+    """Give a record a key of length 0, as a zeroed sector does. LMDB stores the length right before the key."""
+    change_in_place(path, len(key).to_bytes(2, "little") + key, bytes(2) + key)
+
+
 def newest_snapshot(directory: Path | str) -> Snapshot:
     """Return the content of the newest `.snap` file, noted in the WAL or not."""
     return decode_snapshot_file(max(Path(directory).glob("*.snap")).read_bytes())

@@ -25,6 +25,7 @@ LMDB_DAMAGE: Final = (
     lmdb.PageFullError,
     lmdb.BadTxnError,
     lmdb.BadDbiError,
+    lmdb.BadValsizeError,  # our own keys always fit (long_keys.py), so this key was read from the file
     lmdb.MapResizedError,  # only one process writes, so the meta page names a wrong size
 )
 

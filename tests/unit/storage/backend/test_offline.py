@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,20 @@ def test_reading_a_store_changes_no_file_and_keeps_members_out(tmp_path: Path) -
 
     assert leases == [b"%08d" % number for number in range(10)]
     assert {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*")} == before
+
+
+@pytest.mark.parametrize("size", [0, 1, 511, 512, 100_000])
+def test_a_name_of_any_size_is_no_corruption(tmp_path, size):
+    name = b"n" * size
+    with closing(Backend.open(tmp_path)) as backend:
+        for bucket in buckets.WITH_LONG_KEYS:
+            backend.put(bucket, name, b"value")
+        backend.end_entry(1, 1)
+
+    defragment_store(tmp_path / "snap/db", lambda size: None)
+
+    with closing(Backend.open(tmp_path)) as backend:
+        assert {backend.get(bucket, name) for bucket in buckets.WITH_LONG_KEYS} == {b"value"}
 
 
 def test_a_store_in_use_and_none_at_all_are_refused(tmp_path: Path) -> None:
