@@ -12,14 +12,18 @@ and the programs warn (src/etcdkit/base/stale_build.py reads the note).
 from __future__ import annotations
 
 import hashlib
+import re
 import sys
 import sysconfig
 import tomllib
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 REPOSITORY: Final = Path(__file__).resolve().parent.parent
 SUFFIX: Final[str] = sysconfig.get_config_var("EXT_SUFFIX")
+# Parsing the files would add seconds to each start of pytest.
+IMPORT: Final = re.compile(r"^ *(?:from|import) (etcdkit[\w.]*)(?: import (\([^)]*|.*))?", re.MULTILINE)
 
 
 class Compiled:
@@ -35,10 +39,24 @@ class Compiled:
         groups: dict[str, list[str]] = settings["tool"]["etcdkit"]["compiled"]
         return groups
 
+    def sources(self) -> list[str]:
+        """Return the compiled modules and all that they import: mypyc builds in the types and constants of those."""
+        sources = [source for group in self.groups().values() for source in group]
+        seen: set[str] = set()
+        for source in sources:  # the list grows meanwhile
+            for name in _imported_names((self._root / source).read_text(encoding="utf-8")):
+                if name not in seen:
+                    seen.add(name)
+                    sources += [path for path in self._files_of(name) if path not in sources]
+        return sources
+
+    def _files_of(self, module: str) -> list[str]:
+        stem = f"src/{module.replace('.', '/')}"
+        return [path for path in (f"{stem}.py", f"{stem}.pyi", f"{stem}/__init__.py") if (self._root / path).is_file()]
+
     def sums(self) -> str:
         """Return a line for each source, as sha256sum prints it."""
-        sources = [source for group in self.groups().values() for source in group]
-        return "".join(f"{_digest((self._root / source).read_bytes())}  {source}\n" for source in sources)
+        return "".join(f"{_digest((self._root / source).read_bytes())}  {source}\n" for source in self.sources())
 
     def digest(self) -> str:
         """Return a hash of all sources."""
@@ -74,6 +92,13 @@ class Compiled:
         if not self.products():
             return False
         return not self._note.exists() or self._note.read_text() != self.sums()
+
+
+def _imported_names(code: str) -> Iterator[str]:
+    for module, names in IMPORT.findall(code):
+        yield module
+        for name in re.findall(r"\w+", names):  # it may be a module of that package
+            yield f"{module}.{name}"
 
 
 def _digest(content: bytes) -> str:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tools.compiled import REPOSITORY, SUFFIX, Compiled
 
 
@@ -37,6 +39,35 @@ def test_what_was_compiled_from_other_sources_is_stale(tmp_path: Path) -> None:
 
     (package / "hot.py").write_text("ANSWER = 43\n")
     assert compiled.is_stale()
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "import etcdkit.limits",
+        "from etcdkit.limits import SIZE",
+        "from etcdkit import (\n    hot,\n    limits,\n)",
+        "if TYPE_CHECKING:\n    from etcdkit.between import SIZE",
+    ],
+)
+def test_a_change_in_an_imported_module_makes_the_build_stale(tmp_path, statement):
+    package = checkout(tmp_path)
+    (package / "hot.py").write_text(statement)
+    (package / "between").mkdir()
+    (package / "between/__init__.py").write_text("from etcdkit.limits import SIZE\n")
+    (package / "limits.py").write_text("SIZE: Final = 1\n")
+    (package / f"hot{SUFFIX}").touch()
+    compiled = Compiled(tmp_path)
+    compiled.note()
+
+    (package / "unrelated.py").write_text("SIZE: Final = 2\n")
+    assert not compiled.is_stale()
+
+    (package / "limits.py").write_text("SIZE: Final = 2\n")
+    assert compiled.is_stale()
+
+    compiled.note()
+    assert not compiled.is_stale()
 
 
 def test_a_source_that_moved_leaves_no_module_behind(tmp_path: Path) -> None:
