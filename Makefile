@@ -120,9 +120,11 @@ sizes: dev            ## as root: three members under each size of docs/deploy/p
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
 	.venv/bin/python -m tests.compare --previous=$(or $(PREVIOUS),$(RELEASE_0_5_0)) --candidate=$(CANDIDATE) $(ARGS)
 
-campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 25 minutes); SYNC_MS=30
-	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest \
-	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py
+campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
+	@! command -v go >/dev/null || for version in 3.5.36 3.6.17 3.7.4; do tools/build_etcd.sh $$version || exit; done
+	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && export ETCDKIT_RELEASE_BIN && \
+	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
+	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
 
 client-campaign: dev  ## the Python client while members fail ROUNDS times (default 50), also behind HAProxy and nginx
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-50} \

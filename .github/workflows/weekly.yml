@@ -29,12 +29,14 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # make campaign installs an earlier release from the history.
+          fetch-depth: 0
       - if: matrix.target == 'deploy-test'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - if: matrix.target == 'soak' || matrix.target == 'client-campaign' || matrix.target == 'deploy-test'
+      - if: matrix.target == 'soak' || endsWith(matrix.target, 'campaign') || matrix.target == 'deploy-test'
         uses: actions/setup-go@v6
         with:
           go-version: "1.26"
@@ -45,6 +47,8 @@ jobs:
           pip install uv
           uv python install --no-bin 3.14
           dirname "$(uv python find --managed-python 3.14)" >>"$GITHUB_PATH"
+      - name: Let git read the checkout, which another user owns
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Fail without namespaces, instead of skipping their tests
         run: unshare --user --map-root-user --net --mount true
       # FIRST gives the simulator new seeds each week.
