@@ -110,6 +110,8 @@ class Compaction:
                 return  # This key may have more records to remove: the next step begins with it.
             self._next_key = key + b"\0"
         if len(keys) < batch:
+            index.created.drop_until(self.revision)
+            index.deleted.drop_until(self.revision)
             self.is_walking = False
             self._groups = list(removed)
             heapify(self._groups)

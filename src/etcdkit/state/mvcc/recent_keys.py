@@ -25,11 +25,16 @@ class RecentKeys:
 
     def add(self, key: bytes, revision: int) -> None:
         if len(self._keys) == KEYS_MAX:
-            self.complete_after = self._revisions[KEYS_MAX // 2 - 1]
-            del self._revisions[: KEYS_MAX // 2]
-            del self._keys[: KEYS_MAX // 2]
+            self.drop_until(self._revisions[KEYS_MAX // 2 - 1])
         self._revisions.append(revision)
         self._keys.append(key)
+
+    def drop_until(self, revision: int) -> None:
+        """Drop the keys of this revision and of all earlier ones."""
+        self.complete_after = max(self.complete_after, revision)
+        count = bisect_right(self._revisions, revision)
+        del self._revisions[:count]
+        del self._keys[:count]
 
     def count_after(self, revision: int, start: bytes, end: bytes | None, limit: int) -> int | None:
         """Count the keys of [start, end) that are newer than `revision`.

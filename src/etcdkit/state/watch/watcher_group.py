@@ -20,6 +20,8 @@ from etcdkit.state.watch.watcher import ATTACHED, Bucket, Stream, Watcher
 
 # Cached look-ups in the tree, dropped when the ranges change. A hot key then costs one dict look-up.
 STAB_CACHE_ENTRIES_MAX: Final = 4096
+# The cache also keeps deleted keys, and a key may be as large as a request.
+STAB_CACHE_KEY_BYTES_MAX: Final = 1024
 
 
 class WatchedRange:
@@ -107,6 +109,8 @@ class WatcherGroup:
         return matched
 
     def _stab(self, key: bytes) -> list[WatchedRange]:
+        if len(key) > STAB_CACHE_KEY_BYTES_MAX:
+            return self._tree.stab(key)
         if len(self._stabbed) >= STAB_CACHE_ENTRIES_MAX:
             self._stabbed.clear()
         found = self._stabbed[key] = self._tree.stab(key)

@@ -41,3 +41,14 @@ def test_a_high_limit_does_not_make_a_small_range_large(tmp_path: Path) -> None:
     with open_store(tmp_path) as store:
         store.put(b"a", b"")
         assert not list(store.range_steps(RangeRequest(key=b"a", range_end=b"b", limit=100_000)))
+
+
+def test_counts_from_a_compacted_revision_on_remain():
+    recent = RecentKeys()
+    for revision in (4, 5, 5, 6, 7):
+        recent.add(b"a", revision)
+
+    recent.drop_until(5)
+    recent.drop_until(3)
+
+    assert [recent.count_after(revision, b"a", None, KEYS_MAX) for revision in (4, 5, 6, 7)] == [None, 2, 1, 0]
