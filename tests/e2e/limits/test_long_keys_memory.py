@@ -18,6 +18,7 @@ def test_a_queue_of_long_keys_needs_little_memory(tmp_path):
         cluster.client() as client,
         closing(client.watch(watch_request(b"queue/0/0/", range_end=b"queue/0/00"))) as watcher,
     ):
+        watcher.start()
         used = []
         for turn in range(ROUNDS):
             for number in range(KEYS):
