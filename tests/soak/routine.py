@@ -22,6 +22,7 @@ SLOW_READER_SECONDS = 35
 # Long enough for a member to react to slow links; then the requests are counted.
 REACTION_SECONDS = 8
 OUTAGE_SECONDS_MAX = 60
+LEADER_SYNC_MS = 3000
 # A request that a failed leader has lost times out after 7 s. The elections: a transfer to the victim, the failover,
 # and one split vote.
 MEMBER_DOWN = Bound(outage_seconds=10, elections=3)
@@ -219,13 +220,16 @@ class Routine:
         async with self.board.client(leader) as client:
             await retry(client.kv.get, b"logged in")
             self.board.set_sync_ms(1500)
-            self.board.set_sync_ms(3000, leader)
+            self.board.set_sync_ms(LEADER_SYNC_MS, leader)
             for _ in range(6):
                 with suppress(EtcdError):
                     await client.kv.put(b"slow")
                 await asyncio.sleep(2)
         self.load.is_idle = False
         await self._expect_service("very slow disks", 0)
+        # A sync in progress stays slow. Beside fast followers that is a frozen disk, and the leader must hand over.
+        self.board.set_sync_ms(0, leader)
+        await asyncio.sleep(LEADER_SYNC_MS / 1000 + 0.5)
         self.board.set_sync_ms(0)
         await self.board.wait_serving()
 
