@@ -201,6 +201,8 @@ class RunningCluster:
         # `endpoint` asks each member, also one that is gone, and a single member may lose a request in an election.
         # Then the usual 5 s are enough.
         patience = [] if arguments[0] == "endpoint" or at else [f"--command-timeout={PATIENCE_SECONDS}s"]
+        if patience and self.password:  # the login has a timeout of its own
+            patience.append(f"--dial-timeout={PATIENCE_SECONDS}s")
         flags = [f"--endpoints={at.client_url if at else self.endpoints}", *self.ctl_flags, *patience]
         done = subprocess.run(
             [*(ctl or [str(reference_binary("etcdctl"))]), *flags, *arguments],
