@@ -29,6 +29,8 @@ MEMBER_DOWN = Bound(outage_seconds=10, elections=3)
 SLOW = Bound(outage_seconds=10, elections=0)
 # Requests time out, but the leader must stay: these disks are too slow for an election.
 VERY_SLOW = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
+# Upstream answers nothing while it defragments. If it leads, no member can renew a lease until it has finished.
+UPSTREAM_BLOCKS = Bound(outage_seconds=OUTAGE_SECONDS_MAX, elections=0)
 
 
 class Routine:
@@ -81,6 +83,8 @@ class Routine:
 
     async def defragment(self, number=None):
         number = self.chance.randrange(self.board.size) if number is None else number
+        if self.board.members[number].binary == self._upstream:
+            await self.begin("fault: upstream defragments", UPSTREAM_BLOCKS)
         async with self.board.client(number) as client:
             await retry(client.kv.get, b"logged in")
             await client.maintenance.defragment(timeout=PATIENCE_SECONDS)
