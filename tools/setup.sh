@@ -101,7 +101,7 @@ folder=.venv/build
 settings=$(echo "$compilers" | hash_of - setup.py tools/mypyc.ini)
 if ! is_done compilers "$settings"; then
   rm -rf $folder
-  "$python" -m venv --without-pip $folder
+  .venv/bin/python -m venv --without-pip $folder
   # shellcheck disable=SC2086
   pip --python $folder/bin/python install --no-compile $compilers
   mark_done compilers "$settings"
