@@ -72,11 +72,11 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 ### More tests; CI runs the first after `make check` and `make test`
 
 test-rest: dev        ## the slow rest (tests/slow.txt), and what `make test` skipped; builds upstream etcd 3.5, 3.6 and 3.7
-	echo $(RELEASE_0_5_0) $(RELEASE_0_4_1) $(RELEASE_0_3_0) | xargs -n 1 -P 3 .venv/bin/python tools/environment.py release
+	tools/clients.sh >/dev/null & trap wait EXIT; \
 	ETCDKIT_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_4_1))" && \
 	ETCDKIT_OLD_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_3_0))" && \
 	ETCDKIT_PREVIOUS_RELEASE_BIN="$$(.venv/bin/python tools/environment.py release $(RELEASE_0_5_0))" && \
-	export ETCDKIT_PREVIOUS_RELEASE_BIN ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && \
+	export ETCDKIT_PREVIOUS_RELEASE_BIN ETCDKIT_RELEASE_BIN ETCDKIT_OLD_RELEASE_BIN && wait && \
 	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --part=rest --no-loadscope-reorder $(ARGS)
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows

@@ -12,6 +12,8 @@ mkdir -p "$folder/source"
 cd "$folder/source"
 printf 'module judge\n\ngo 1.24\n' >go.mod
 export GOFLAGS=-mod=mod CGO_ENABLED=0
+# The compiler takes more memory, and less time.
+export GOGC=${GOGC:-400}
 source=go.etcd.io/etcd
 go get $source/server/v3@v"$version" $source/etcdctl/v3@v"$version" $source/etcdutl/v3@v"$version"
 # Without debug information it builds faster; the machine code is the same.

@@ -39,10 +39,16 @@ def lowest_versions() -> list[str]:
 
 def create(folder: Path, python: str, requirements: Sequence[str]) -> None:
     subprocess.run([python, "-m", "venv", "--clear", folder], check=True)
-    pip = [f"{folder}/bin/python", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
-    subprocess.run(
-        [*pip, *requirements], cwd=REPOSITORY, env=os.environ | {"ETCDKIT_PURE": "1"}, stdout=sys.stderr, check=True
-    )
+    pip = [f"{folder}/bin/python", "-m", "pip", "install", "-q", "--disable-pip-version-check"]
+    environment = {
+        **os.environ,
+        "ETCDKIT_PURE": "1",
+        # Unlike --no-compile, this also reaches the pip that installs the build's requirements.
+        "PIP_COMPILE": "0",
+        # Without debug information it builds faster. CFLAGS would replace Python's own flags.
+        "CPPFLAGS": f"{os.environ.get('CPPFLAGS', '')} -g0",
+    }
+    subprocess.run([*pip, *requirements], cwd=REPOSITORY, env=environment, stdout=sys.stderr, check=True)
 
 
 def create_overlay(folder: Path, requirements: Sequence[str], at_start: str = "") -> None:

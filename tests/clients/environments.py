@@ -23,6 +23,8 @@ from tests.patience import INSTALL_SECONDS
 from tests.reference import REPOSITORY
 
 FOLDER: Final = REPOSITORY / ".clients"
+# For tests of an installation, which need neither byte code nor fast machine code. PIP_NO_COMPILE=1 would compile.
+QUICK_INSTALL: Final = {"PIP_COMPILE": "0", "CFLAGS": "-O0"}
 
 
 def python_environment(name: str, *requirements: str) -> Path:
@@ -31,9 +33,9 @@ def python_environment(name: str, *requirements: str) -> Path:
     with _making(name, [sys.version, *requirements]) as wanted:
         if wanted:
             shutil.rmtree(folder, ignore_errors=True)
-            _run([sys.executable, "-m", "venv", str(folder)])
-            pip = [str(folder / "bin/python"), "-m", "pip", "install", "-q", "--disable-pip-version-check"]
-            _run([*pip, *requirements])
+            _run([sys.executable, "-m", "venv", "--without-pip", str(folder)])
+            pip = [sys.executable, "-m", "pip", "--python", str(folder / "bin/python")]
+            _run([*pip, "install", "-q", "--disable-pip-version-check", "--no-compile", *requirements])
     return folder
 
 

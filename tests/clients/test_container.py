@@ -18,6 +18,7 @@ from typing import Final
 
 import pytest
 
+from tests.clients.environments import QUICK_INSTALL
 from tests.clients.installed import loopback, started
 from tests.clients.machine import NAMESPACE, as_a_user
 from tests.patience import INSTALL_SECONDS, PATIENCE_SECONDS
@@ -105,7 +106,7 @@ def test_the_steps_of_the_image(tmp_path: Path) -> None:
         ["/bin/sh", "-c", here(install, tmp_path).replace("--no-cache-dir", "")],
         capture_output=True,
         text=True,
-        env={**os.environ, "ETCDKIT_PURE": "1", "PIP_NO_COMPILE": "1"},
+        env={**os.environ, **QUICK_INSTALL, "ETCDKIT_PURE": "1"},
         timeout=INSTALL_SECONDS,
         check=False,
     )

@@ -21,6 +21,7 @@ from typing import Final
 import pytest
 
 from etcdkit.testing import EtcdServer
+from tests.clients.environments import QUICK_INSTALL
 from tests.clients.machine import go_etcd
 from tests.patience import INSTALL_SECONDS
 from tests.reference import REPOSITORY, reference_binary
@@ -66,8 +67,7 @@ NEEDS_COMPILER: Final = "etcd needs a compiled installation: install gcc, libc6-
 def run(command: list[str], folder: Path, variables: Mapping[str, str]) -> str:
     """Return what it prints. It has the settings of this machine for pip, and nothing of ours or of these tests."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "PYTEST", "PYTHON"))}
-    # Most modules are never imported here: pip need not compile them.
-    environment = {**kept, "PIP_NO_COMPILE": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1", **variables}
+    environment = {**kept, **QUICK_INSTALL, "PIP_DISABLE_PIP_VERSION_CHECK": "1", **variables}
     done = subprocess.run(
         command, cwd=folder, env=environment, capture_output=True, text=True, timeout=INSTALL_SECONDS, check=False
     )
