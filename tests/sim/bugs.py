@@ -230,7 +230,9 @@ right_expire = V2Store.delete_expired_keys
 
 BUGS: dict[str, Bug] = {
     "a write counts as durable before it is synced": Bug(Faults(skips_sync=True)),
-    "a promise leaves before what it promises is on disk": Bug(patch=Patch(RaftNode, "take_effects", promise_at_once)),
+    "a promise leaves before what it promises is on disk": Bug(
+        patch=Patch(RaftNode, "take_effects", promise_at_once), world=rushing
+    ),
     "a candidate asks for votes before its term is on disk": Bug(
         patch=Patch(RaftNode, "_delay_vote_requests", lambda self, effects, write: None), world=rushing
     ),
