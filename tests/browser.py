@@ -39,6 +39,8 @@ FLAGS: Final = (
     "--disable-component-update",
     "--disable-default-apps",
     "--disable-extensions",
+    # Chromium's own toolbar and address bar, which it would render as web pages for each profile.
+    "--disable-features=InitialWebUI,PreloadTopChromeWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup",
     "--disable-sync",
     "--hide-scrollbars",
     "--no-first-run",

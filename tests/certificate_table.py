@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -139,7 +140,10 @@ RECIPES = {
 
 
 def openssl(folder: Path, arguments: str) -> None:
-    done = subprocess.run(["openssl", *arguments.split()], cwd=folder, capture_output=True, text=True, check=False)
+    command = ["openssl", *arguments.split()]
+    # Otherwise `x509` spends most of its time on loading the system's CAs.
+    environment = {**os.environ, "SSL_CERT_FILE": os.devnull}
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 

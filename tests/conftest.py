@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from collections.abc import Iterator
@@ -38,6 +39,12 @@ def pytest_configure(config: pytest.Config) -> None:
     # A script that starts the tests with `&` makes them ignore these.
     for number in (signal.SIGINT, signal.SIGQUIT):
         stop_passing_on_ignored(number)
+
+
+def pytest_collection_finish() -> None:
+    """The collected tests stay until the end, so the garbage collector need not visit them again."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.hookimpl(tryfirst=True)
