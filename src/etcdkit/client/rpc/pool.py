@@ -79,7 +79,7 @@ class Connection:
         A write that is lost with the connection could not be repeated."""
         try:
             for _ in range(LOOKS_MAX):
-                self.channel.wait_input(time.monotonic() + LOOK_SECONDS)
+                self.channel.wait_input(time.monotonic() + LOOK_SECONDS, must_read=True)
         except TimeoutError:
             pass
 

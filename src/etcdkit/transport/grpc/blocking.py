@@ -52,6 +52,8 @@ RECEIVE_BYTES: Final = 256 * 1024
 WAITING_MESSAGES_MAX: Final = 64
 # On Windows, neither Ctrl-C nor `interrupt` is certain to wake a thread in recv.
 RECEIVE_SECONDS_MAX: Final = 0.2 if sys.platform == "win32" else WAIT_SECONDS_MAX
+# The timeout of a read after its deadline. Zero would make the socket non-blocking.
+LATE_READ_SECONDS: Final = 0.001
 
 
 class _DeadlinePassed(Exception):
@@ -166,6 +168,7 @@ class BlockingStream:
     def read(self, timeout: float | None = None) -> bytes | None:
         """Return the next message, or None at a regular end. Raises TimeoutError if none comes in time (seconds)."""
         deadline = None if timeout is None else monotonic() + timeout
+        must_read = timeout is not None and timeout > 0
         call = self._running_call()
         while not self._messages:
             if self._over:
@@ -173,7 +176,8 @@ class BlockingStream:
                 if error is not None:
                     raise error
                 return None
-            self.channel.wait_input(deadline)
+            self.channel.wait_input(deadline, must_read=must_read)
+            must_read = False
         message = self._messages.popleft()
         if not self._messages:
             call.resume_reading()
@@ -371,13 +375,16 @@ class BlockingChannel:
             self.close()
             raise
 
-    def wait_input(self, deadline: float | None) -> None:
-        """Read the socket once and dispatch. Raises TimeoutError at the deadline; a lost connection ends all calls."""
+    def wait_input(self, deadline: float | None, *, must_read: bool = False) -> None:
+        """Read the socket once and dispatch. Raises TimeoutError at the deadline; a lost connection ends all calls.
+
+        `must_read`: read even after the deadline. A short one can pass while the thread waits for the CPU.
+        """
         self.push()
         if self._sock is None or self._session is None:
             return
         try:
-            data = self._receive(self._sock, self._session, deadline)
+            data = self._receive(self._sock, self._session, deadline, must_read=must_read)
             if data:
                 self._session.data_received(data)
             if not data or not self._session.alive:
@@ -394,11 +401,14 @@ class BlockingChannel:
         self._endpoint.expire(monotonic())  # a call that ran out of time while sending reports its deadline
         self.close()
 
-    def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None) -> bytes:
+    def _receive(self, sock: socket.socket, session: Http2Session, deadline: float | None, *, must_read: bool) -> bytes:
         """Return the next bytes, or nothing if the connection is over. Raise _DeadlinePassed, or the socket's error."""
         keepalive = self._keepalive
         while session.alive and sock is not self._interrupted_sock:
             seconds = inf if deadline is None else deadline - monotonic()
+            if must_read:
+                seconds = max(seconds, LATE_READ_SECONDS)
+                must_read = False
             if seconds <= 0:
                 raise _DeadlinePassed
             seconds = min(seconds, RECEIVE_SECONDS_MAX, inf if keepalive is None else keepalive.check_seconds)
