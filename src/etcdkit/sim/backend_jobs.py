@@ -116,6 +116,9 @@ class JobBackend(VirtualBackend):
         self.add_job(job)
         return job
 
+    def check_spare_room(self) -> None:
+        """A simulated snapshot takes no disk space."""
+
     def start_defragment(self) -> NoReturn:
         raise JobError("defragmentation: a simulated store has no pages")
 

@@ -92,6 +92,14 @@ def check_snapshot(folder: Path, *, held_bytes: int) -> None:
     check_room(folder, 0, reserve_bytes=min(held_bytes, RESERVE_BYTES))
 
 
+def check_spare_room(folder: Path, *, store_bytes: int) -> None:
+    """Raise OSError if a stalled snapshot could cause NOSPACE, or block the recovery from it.
+
+    With this much room, a defragmentation fits. So does a spool file, so the snapshot pins no pages.
+    """
+    check_spool(folder, size_bytes=store_bytes)
+
+
 def check_spool(folder: Path, *, size_bytes: int) -> None:
     """Raise OSError unless the unsent part of a snapshot may be written to a file."""
     # Twice the reserve, so that the next segment of the WAL does not end the snapshot.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from typing import Final
 
 from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
@@ -21,6 +22,9 @@ from etcdkit.transport.grpc.call import Call, StreamHandler
 # Each download needs a process, and a slow one a file, so a client that does not read must not keep them for ever.
 # It holds little memory, so the budget does not end it.
 STALL_SECONDS_MAX: Final = 900.0
+# After this time, a stalled download stays only while the disk has room.
+STALL_SECONDS_MIN: Final = 60.0
+STALL_CHECK_SECONDS: Final = 1.0
 # Blobs that are queued before the sender waits for room: half a MiB. Each wait takes two turns of the loop.
 QUEUED_BLOBS: Final = 16
 # etcd's text for an unknown action of a downgrade request.
@@ -148,12 +152,22 @@ class SnapshotStream:
                 count += 1
                 has_room = self._call.write(response.SerializeToString())  # like etcd, no header
                 if not has_room and count % QUEUED_BLOBS == 0:
-                    self._has_room.clear()
-                    async with asyncio.timeout(STALL_SECONDS_MAX):
-                        await self._has_room.wait()
+                    await self._wait_for_reader()
             else:
                 self._call.finish()
-        except TimeoutError:
-            raise EtcdError("the snapshot's reader has taken nothing for too long", ABORTED) from None
         finally:
             await blobs.aclose()  # type: ignore[attr-defined]
+
+    async def _wait_for_reader(self) -> None:
+        """Return when the transport has room, or the call is closed. Raise EtcdError."""
+        self._has_room.clear()
+        started = time.monotonic()
+        while not self._has_room.is_set():
+            stalled_seconds = time.monotonic() - started
+            if stalled_seconds >= STALL_SECONDS_MAX:
+                raise EtcdError("the snapshot's reader has taken nothing for too long", ABORTED)
+            if stalled_seconds >= STALL_SECONDS_MIN:
+                self._maintenance.check_stalled_snapshot()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(STALL_CHECK_SECONDS):
+                    await self._has_room.wait()

@@ -14,7 +14,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing, asynccontextmanager, closing
 from typing import Final
 
-from etcdkit.base.errors import Corrupt, EtcdError, NoLeader
+from etcdkit.base.errors import ABORTED, Corrupt, EtcdError, NoLeader
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
@@ -173,6 +173,14 @@ class Maintenance:
         async with self._run(Task.CLIENT_SNAPSHOT, "snapshot"), aclosing(self._export()) as responses:
             async for response in responses:
                 yield response
+
+    def check_stalled_snapshot(self) -> None:
+        """Raise EtcdError if a download that is not read must give its disk space back."""
+        try:
+            self._backend.check_spare_room()
+        except OSError as error:
+            log_warn(self._log, "aborted a stalled snapshot download to free disk space", error=str(error))
+            raise EtcdError("the snapshot's reader has stalled, and the member needs disk space", ABORTED) from error
 
     async def _export(self) -> AsyncGenerator[rpc_pb2.SnapshotResponse, None]:
         """Pass on what a child process writes. A file in between would delay the syncs of the log."""

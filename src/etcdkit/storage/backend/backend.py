@@ -42,6 +42,7 @@ from etcdkit.storage.backend.reader import BackendReader
 from etcdkit.storage.backend.store_cleanup import StoreCleanup
 from etcdkit.storage.backend.store_version import STORE_FILE, StoreFolder, StoreVersion
 from etcdkit.storage.backend.worker import Worker
+from etcdkit.storage.maintenance_rules import check_spare_room
 
 # How often flush checks whether a job still holds commits back.
 HOLD_POLL_SECONDS: Final = 0.001
@@ -246,6 +247,10 @@ class Backend(Layers):
         job = ExportJob(self._committer, on_decided, is_native)
         self._jobs.add(job)
         return job
+
+    def check_spare_room(self) -> None:
+        """Raise OSError unless the disk has plenty of room for another copy of the store."""
+        check_spare_room(self.version.path.parent, store_bytes=self.size_bytes())
 
     def start_defragment(self) -> DefragmentJob:
         """Begin to replace the store by a repacked copy. poll() advances the job; the job's poll() tells the end."""
