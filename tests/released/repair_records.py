@@ -1,4 +1,4 @@
-"""A stopped cluster of a release, and a `self-repair.json` of each kind for its member m3.
+"""A stopped cluster of a release, and a `self-repair.json` of each kind, with its details, for its member m3.
 
     python -m tests.released.repair_records NAME BIN
 
@@ -21,10 +21,23 @@ CALLS = {
     "lost": "update(lost_id={id})",
     "replaced": "count_repair(1, lost_id={id}, is_replaced=True)",
 }
-IMPORTS = "import pathlib, sys; from etcdkit.server.datadir.record import RecordFile"
+# What each release adds to these calls, for `self-repair-details.json`.
+DETAILS = {"etcdkit-0.5.0": {}, "etcdkit-0.5.1": {"unchecked": {"origin_id": 7}, "lost": {"lost_index": 10**6}}}
+DETAILS["etcdkit-0.6.0"] = DETAILS["etcdkit-0.5.1"] | {
+    "repaired": {"is_rebuilding": True, "member_ids": (7, 8), "members_index": 2},
+    "corrupt": {"donor_id": 7},
+}
+IMPORTS = """
+import pathlib, sys
+try:
+    from etcdkit.server.datadir.record import RecordFile
+except ImportError:  # before 0.6.0
+    from etcdkit.embed.self_repair.record import RecordFile
+file = RecordFile(pathlib.Path(sys.argv[1]))
+"""
 
 
-def write_data(programs, logs, out):
+def write_data(release, programs, logs, out):
     with auto_joined(programs / "etcd", logs, out) as members:
         fill(members[0], programs / "etcdctl")
         state = read_cluster_state(members[2])
@@ -36,12 +49,12 @@ def write_data(programs, logs, out):
         "mtime": (out / "m3.etcd/member/snap/db").stat().st_mtime_ns,
     }
     for kind, call in CALLS.items():
-        code = f"{IMPORTS}; RecordFile(pathlib.Path(sys.argv[1])).{call.format(**facts)}"
+        code = f"{IMPORTS}file.{call.format(**facts)}; file.update(**{DETAILS[release].get(kind, {})})"
         run(programs / "python", "-c", code, out / kind)
     (out / "expected.json").write_text(json.dumps(facts | {"state": state}))
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as logs, tempfile.TemporaryDirectory() as out:
-        write_data(Path(sys.argv[2]).absolute(), Path(logs), Path(out))
+        write_data(sys.argv[1], Path(sys.argv[2]).absolute(), Path(logs), Path(out))
         pack(Path(out), f"{sys.argv[1]}-repairs")

@@ -7,20 +7,26 @@ import shutil
 import pytest
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.server.datadir.record import RecordFile
 from tests.e2e.repairs import count_repairs
 from tests.ours import ours_binary
 from tests.patience import wait_until
-from tests.released.repair_records import CALLS
+from tests.released.repair_records import CALLS, DETAILS
 from tests.released.stored_data import auto_joined, connect, read_cluster_state
 from tests.released.test_stored_data import unpack
 
+# A kind without details has the same file in each release.
+RECORDS = [(release, kind) for release, details in DETAILS.items() for kind in details or CALLS]
 
-@pytest.mark.parametrize("kind", CALLS)
-def test_the_member_serves_after_one_repair(tmp_path, kind):
-    unpack("etcdkit-0.5.0-repairs", tmp_path)
+
+@pytest.mark.parametrize(("release", "kind"), RECORDS)
+def test_the_member_serves_after_one_repair(tmp_path, release, kind):
+    unpack(f"{release}-repairs", tmp_path)
     expected = json.loads((tmp_path / "expected.json").read_text())
     files = tmp_path / "m3.etcd/member"
-    shutil.copy(tmp_path / kind / "self-repair.json", files)
+    shutil.copytree(tmp_path / kind, files, dirs_exist_ok=True)
+    for name, value in DETAILS[release].get(kind, {}).items():
+        assert getattr(RecordFile(files).load(), name) == value
     os.utime(files / "snap/db", ns=(expected["mtime"], expected["mtime"]))  # the archive rounds it
 
     with auto_joined(ours_binary("etcd"), tmp_path, tmp_path) as members:
