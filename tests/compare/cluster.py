@@ -113,10 +113,10 @@ class CompareBoard(Board):
 
 
 @asynccontextmanager
-async def running_links(size):
+async def running_links(size, kind=LateLinks):
     """Yield the links, and for each member its ports and the flag that puts it behind its link."""
     listen_ports, proxy_ports = ([free_port() for _ in range(size)] for _ in range(2))
-    links = LateLinks(listen_ports, proxy_ports)
+    links = kind(listen_ports, proxy_ports)
     for number, port in enumerate(proxy_ports):
         links.member_ids[compute_member_id((f"http://127.0.0.1:{port}",), TOKEN)] = number
     ports = [(free_port(), port) for port in proxy_ports]

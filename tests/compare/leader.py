@@ -1,4 +1,7 @@
-"""The leader fails while the other disks or the links are slow. Then everything recovers."""
+"""The leader fails while the other disks or the links are slow. Then everything recovers.
+
+`slow_links` has the slow links alone.
+"""
 
 import asyncio
 from contextlib import asynccontextmanager
@@ -62,3 +65,19 @@ async def fail_leader(trial, fault, sync_ms=0, round_trip_ms=0):
         probes.begin(AFTER)
         await probes.measure(ALL, onset_seconds=1)
         probes.report_exits(ALL)
+
+
+async def slow_links(trial, size, round_trip_ms, flags=()):
+    """No member fails, so the candidate must serve, whatever the previous release does."""
+    async with (
+        running_links(size) as (links, ports, own_flags),
+        running_board(trial, size, links, ports=ports, own_flags=own_flags, flags=flags) as board,
+        running_probes(trial, board) as probes,
+    ):
+        for share in (0.25, 0.5, 0.75, 1):  # in one step, the gap between responses could depose the leader
+            links.round_trip_ms = share * round_trip_ms
+            await asyncio.sleep(1)
+        probes.begin(DURING)
+        await probes.measure(range(size))
+        trial.outcome.expected |= set(trial.outcome.waits)
+        probes.report_exits(range(size))

@@ -6,10 +6,11 @@ from functools import partial
 from itertools import permutations, product
 
 from tests.compare.directory import DAMAGES, VICTIMS, damage_directories
-from tests.compare.leader import FAULTS, fail_leader
+from tests.compare.leader import FAULTS, fail_leader, slow_links
 from tests.compare.maintenance import ROOMS, overlap
 
 DELAYS_MS = (50, 250, 600, 1500)
+TUNED = ("--heartbeat-interval=500", "--election-timeout=5000")
 REQUESTED_TASKS = ("compaction", "defragmentation", "snapshot", "hash", "catch_up")
 TASK_PAIRS = [
     *permutations(REQUESTED_TASKS, 2),
@@ -46,6 +47,9 @@ def list_scenarios():
         for delay_ms in DELAYS_MS:
             yield f"leader/{name}/disks-{delay_ms}ms", partial(fail_leader, fault=fault, sync_ms=delay_ms)
             yield f"leader/{name}/links-{delay_ms}ms", partial(fail_leader, fault=fault, round_trip_ms=delay_ms)
+    for size, delay_ms in ((5, 350), (3, 600)):
+        yield f"links/{size}-members/{delay_ms}ms", partial(slow_links, size=size, round_trip_ms=delay_ms)
+    yield "links/5-members/1500ms", partial(slow_links, size=5, round_trip_ms=1500, flags=TUNED)
     for damage, count, end in product(DAMAGES, VICTIMS, ("stays", "returns")):
         scenario = partial(damage_directories, damage=damage, victims=VICTIMS[count], returns=end == "returns")
         yield f"directory/{damage}/{count}/{end}", scenario

@@ -16,7 +16,8 @@ by the previous leader are known here. A confirmation is valid only in its own t
 
 With a slow disk, a round can be too old when it ends. For the requests that arrived before t0, it has still applied all
 that they must see. But clients count a TTL from the response, so these requests ask the quorum once more, this time
-without waiting for the disk (`wait_still_leading`).
+without waiting for the disk (`wait_lateness`). If the links are so slow that this confirmation is too old as well, the
+response has a TTL that is shorter by the excess. So it still ends before t0 + timeout + TTL.
 
 A recent round is not enough to say that a lease does not exist: a new leader may have granted or extended it since.
 
@@ -26,15 +27,12 @@ Upstream: EtcdServer.ensureLeadership, which asks every time.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
-from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import TaskOwner
 from etcdkit.server.consensus.raft_status import RaftStatus
-
-# A confirmation that needs no disk is late only after a pause or a lost message.
-QUORUM_ATTEMPTS_MAX: Final = 3
 
 
 class LeadershipCheck:
@@ -108,20 +106,21 @@ class LeadershipCheck:
             self._tasks.start(self._ask(self._round))
         return await asyncio.shield(self._round) and self.is_confirmed(first_round)
 
-    async def wait_still_leading(self) -> bool:
-        """Return whether the term of the last round goes on, by a confirmation that is recent when this returns."""
+    async def wait_lateness(self) -> int | None:
+        """Confirm that the term of the last round goes on; return None if that fails.
+
+        Return the seconds by which the confirmation is too old when this returns, rounded up. Usually that is 0.
+        """
         if self.is_confirmed():
-            return True
-        term = self._term
-        for _ in range(QUORUM_ATTEMPTS_MAX):
-            began_at = self._clock()
-            try:
-                await self._wait_quorum()
-            except EtcdError:
-                return False
-            if self._clock() - began_at < self._fresh_seconds:
-                return self._raft.is_leader and self._raft.term == term
-        return False
+            return 0
+        term, began_at = self._term, self._clock()
+        try:
+            await self._wait_quorum()
+        except EtcdError:
+            return None
+        if not self._raft.is_leader or self._raft.term != term:
+            return None
+        return max(0, math.ceil(self._clock() - began_at - self._fresh_seconds))
 
     async def _ask(self, answer: asyncio.Future[bool]) -> None:
         raft = self._raft

@@ -47,19 +47,25 @@ class LeasePrimary:
 
     async def renew(self, lease_id: int) -> int:
         """Renew a lease as soon as that is safe. Raise LeaseNotFound, NotPrimary or TimeoutWaitAppliedIndex."""
-        await self._wait_renewable()
         with suppress(LeaseNotFound):
-            return self.renew_now(lease_id)
-        await self._wait_renewable(anew=True)
-        return self.renew_now(lease_id)
+            return await self._renew_confirmed(lease_id, anew=False)
+        return await self._renew_confirmed(lease_id, anew=True)
+
+    async def _renew_confirmed(self, lease_id: int, *, anew: bool) -> int:
+        late_seconds = await self._wait_renewable(anew=anew)
+        ttl = self.renew_now(lease_id) - late_seconds
+        if ttl <= 0:  # a client would take that for the end of its lease
+            raise NotPrimary
+        return ttl
 
     async def renew_batch(self, lease_ids: Sequence[int]) -> list[int]:
         """Renew leases under the conditions of `renew`. Return each TTL, or NOT_RENEWED: then only `renew` can tell."""
-        await self._wait_renewable()
+        late_seconds = await self._wait_renewable()
         ttls = []
         for lease_id in lease_ids:
             try:
-                ttls.append(self.renew_now(lease_id))
+                ttl = self.renew_now(lease_id) - late_seconds
+                ttls.append(ttl if ttl > 0 else NOT_RENEWED)
             except LeaseNotFound:
                 ttls.append(NOT_RENEWED)
         return ttls
@@ -97,11 +103,14 @@ class LeasePrimary:
             raise NotPrimary
         return answers[0]
 
-    async def _wait_renewable(self, *, anew: bool = False) -> None:
+    async def _wait_renewable(self, *, anew: bool = False) -> int:
+        """Return the seconds of a TTL that this leader cannot promise."""
         await self._wait_ready(anew=anew)
         # Another member may have been elected while this one waited for its disk.
-        if not await self._leadership_check.wait_still_leading():
+        late_seconds = await self._leadership_check.wait_lateness()
+        if late_seconds is None:
             raise NotPrimary
+        return late_seconds
 
     async def _wait_ready(self, *, anew: bool = False) -> None:
         own_round = self._leadership_check.next_round

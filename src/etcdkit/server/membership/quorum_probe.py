@@ -76,10 +76,11 @@ class QuorumProbe:
         return electable
 
     async def _are_links_fast(self) -> bool:
-        """Tell slow disks from slow links: a ReadIndex round needs no disk, and fails if its responses are late."""
+        """Tell slow disks from slow links: a ReadIndex round needs no disk."""
         try:
-            await self._wait_quorum()
-        except EtcdError:
+            async with asyncio.timeout(self._round_trip_seconds_max):
+                await self._wait_quorum()
+        except (EtcdError, TimeoutError):
             return False
         return True
 

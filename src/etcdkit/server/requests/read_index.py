@@ -4,15 +4,14 @@
 
 Rules
   * A read can join a round only before the round starts: a confirmation must not serve a read that came later.
-  * A round's context is never used twice (etcd issue 20418). If there is no response (it was lost, or the leader
-    failed), the round is started again with a new context, and a late response to the old one is ignored.
+  * If there is no response (it is lost or late, or the leader failed), the round is retried with a new context: none
+    is used twice (etcd issue 20418). The response to any attempt confirms the round, because all began after its reads.
   * While the maximum number of rounds is unanswered, new reads wait: the next round serves them all.
   * No read waits longer than the timeout, even if there is no leader and so no round can start.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import Any, Final
 
 from etcdkit.state.request.auth_info import AuthInfo
@@ -37,13 +36,15 @@ class Read:
 
 
 class Round:
-    __slots__ = ("reads", "began", "asked_at", "deadline", "index")
+    __slots__ = ("reads", "began", "asked_at", "deadline", "contexts", "needs_retry", "index")
 
     def __init__(self, reads: list[Read], asked_at: float, deadline: float) -> None:
         self.reads = reads
         self.began = asked_at
         self.asked_at = asked_at
         self.deadline = deadline
+        self.contexts: list[bytes] = []  # of all attempts
+        self.needs_retry = False
         self.index: int | None = None  # must be applied before the reads are answered; None until confirmed
 
 
@@ -55,9 +56,8 @@ class ReadQueue:
         self._gathering: list[Read] = []
         # (deadline, how many of the first gathering reads it covers), both ascending. Only used while no round starts.
         self._gathering_deadlines: list[tuple[float, int]] = []
-        self._rounds: OrderedDict[bytes, Round] = OrderedDict()
-        self._unanswered = 0  # Invariant: the number of rounds without an index.
-        self._stale: list[Round] = []  # to be started again, oldest first
+        self._rounds: list[Round] = []
+        self._unanswered: list[Round] = []  # Invariant: the rounds without an index.
         self.ready_since = 0.0  # start time of the oldest round that the last `take_ready` returned
 
     def add(self, read: Read) -> bool:
@@ -68,47 +68,48 @@ class ReadQueue:
     @property
     def wants_round(self) -> bool:
         """Whether a round should be started now."""
-        return bool(self._stale) or (bool(self._gathering) and self._unanswered < ROUNDS_UNANSWERED_MAX)
+        if self._gathering and len(self._unanswered) < ROUNDS_UNANSWERED_MAX:
+            return True
+        return self._find_retry() is not None
+
+    def _find_retry(self) -> Round | None:
+        for waiting in self._unanswered:
+            if waiting.needs_retry:
+                return waiting
+        return None
 
     def start_round(self, context: bytes, now: float, deadline: float) -> None:
-        """Record a round with this `context`: a stale one again, or a new one with all gathering reads."""
-        if self._stale:
-            again = self._stale.pop(0)
-            again.asked_at = now
-            self._rounds[context] = again
-            # Keep the rounds sorted by deadline.
-            for later in [key for key, other in self._rounds.items() if other.deadline > again.deadline]:
-                self._rounds.move_to_end(later)
-        else:
-            self._rounds[context] = Round(self._gathering, now, deadline)
+        """Record an attempt with this `context`: a retry, or a new round with all gathering reads."""
+        started = self._find_retry()
+        if started is None:
+            started = Round(self._gathering, now, deadline)
             self._gathering = []
             self._gathering_deadlines.clear()
-        self._unanswered += 1
+            self._rounds.append(started)
+            self._unanswered.append(started)
+        started.contexts.append(context)
+        started.asked_at = now
+        started.needs_retry = False
 
-    def give_up_unanswered(self, asked_before: float) -> None:
-        """Give up rounds that were started before this time and have no response; they will be started again."""
-        if not self._unanswered:
-            return
-        for context, waiting in list(self._rounds.items()):
-            if waiting.index is None and waiting.asked_at < asked_before:
-                del self._rounds[context]
-                self._unanswered -= 1
-                self._stale.append(waiting)
+    def retry_unanswered(self, asked_before: float) -> None:
+        """Ask for a retry of the rounds whose last attempt began before this time."""
+        for waiting in self._unanswered:
+            if waiting.asked_at < asked_before:
+                waiting.needs_retry = True
 
     @property
     def late_answers(self) -> int:
-        """Responses to rounds that were given up: etcd_server_slow_read_indexes_total."""
+        """Responses that no round waited for any more: etcd_server_slow_read_indexes_total."""
         return self._late_answers
 
     def confirm(self, context: bytes, index: int) -> list[Read]:
         """The leader confirmed this round. Remove and return its QUORUM_ONLY reads; the others wait for `index`."""
-        confirmed = self._rounds.get(context)
+        confirmed = next((waiting for waiting in self._unanswered if context in waiting.contexts), None)
         if confirmed is None:
             self._late_answers += 1
-        if confirmed is None or confirmed.index is not None:
             return []
         confirmed.index = index
-        self._unanswered -= 1
+        self._unanswered.remove(confirmed)
         done = [read for read in confirmed.reads if read.kind == QUORUM_ONLY]
         if done:
             confirmed.reads = [read for read in confirmed.reads if read.kind != QUORUM_ONLY]
@@ -119,12 +120,14 @@ class ReadQueue:
         if not self._rounds:
             return []
         ready: list[Read] = []
-        for context in list(self._rounds):
-            waiting = self._rounds[context]
+        remaining: list[Round] = []
+        for waiting in self._rounds:
             if waiting.index is not None and waiting.index <= applied_index:
                 self.ready_since = waiting.began if not ready else min(self.ready_since, waiting.began)
                 ready += waiting.reads
-                del self._rounds[context]
+            else:
+                remaining.append(waiting)
+        self._rounds = remaining
         return ready
 
     def take_expired(self, now: float, timeout_seconds: float) -> list[Read]:
@@ -133,19 +136,12 @@ class ReadQueue:
         Call it a few times a second: the timeout of a gathering read begins with the first call after it was added.
         """
         expired = self._take_unasked(now, timeout_seconds)
-        while self._stale and self._stale[0].deadline <= now:
-            expired += self._stale.pop(0).reads
-        while self._rounds:
-            context, oldest = next(iter(self._rounds.items()))
-            if oldest.deadline > now:
-                break
+        while self._rounds and self._rounds[0].deadline <= now:
+            oldest = self._rounds.pop(0)
             expired += oldest.reads
-            self._forget(context)
+            if oldest.index is None:
+                self._unanswered.remove(oldest)
         return expired
-
-    def _forget(self, context: bytes) -> None:
-        if self._rounds.pop(context).index is None:
-            self._unanswered -= 1
 
     def _take_unasked(self, now: float, timeout_seconds: float) -> list[Read]:
         deadlines, count = self._gathering_deadlines, 0
@@ -161,11 +157,9 @@ class ReadQueue:
 
     def take_all(self) -> list[Read]:
         """Remove and return all reads: the member stops."""
-        rounds = [*self._stale, *self._rounds.values()]
-        reads = self._gathering + [read for waiting in rounds for read in waiting.reads]
+        reads = self._gathering + [read for waiting in self._rounds for read in waiting.reads]
         self._gathering = []
         self._gathering_deadlines.clear()
         self._rounds.clear()
-        self._stale.clear()
-        self._unanswered = 0
+        self._unanswered.clear()
         return reads

@@ -157,11 +157,11 @@ class Reads:
 
     def on_leader_change(self, leader_id: int) -> None:
         if leader_id:  # requests to the old leader are lost: ask the new one
-            self._queue.give_up_unanswered(float("inf"))
+            self._queue.retry_unanswered(float("inf"))
 
     def expire(self, now: float) -> None:
         """Start lost rounds again, and fail the reads that have timed out. Called a few times a second."""
-        self._queue.give_up_unanswered(now - READ_RETRY_SECONDS)
+        self._queue.retry_unanswered(now - READ_RETRY_SECONDS)
         if self._queue.wants_round:
             self._raft_loop.schedule()
         if now >= self._checked_at + CHECK_SECONDS:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from etcdkit.server.requests.read_index import ROUNDS_UNANSWERED_MAX, Read, ReadQueue
 
 TIMEOUT = 7.0
@@ -145,23 +147,35 @@ def test_while_rounds_are_unanswered_reads_gather_for_the_next() -> None:
     assert [waiting.call_id for waiting in queue.take_ready(5)] == [0, 98, 99]
 
 
-def test_an_unanswered_round_is_asked_for_again_under_a_new_context() -> None:
-    """Etcd issue 20418: an answer to the old question must not serve the new one."""
+@pytest.mark.parametrize(("first", "second"), [(b"old", b"new"), (b"new", b"old")])
+def test_the_answer_to_any_attempt_confirms_a_round_but_no_later_read(first, second) -> None:
     queue = ReadQueue()
     queue.add(read(1))
     queue.start_round(b"old", 1.0, TIMEOUT)
-    queue.give_up_unanswered(1.0)
+    queue.retry_unanswered(1.0)
     assert not queue.wants_round  # it is not older than that
-    queue.give_up_unanswered(1.1)
+    queue.retry_unanswered(1.1)
     assert queue.wants_round
+    queue.add(read(2))
     queue.start_round(b"new", 2.0, 100.0)
+    queue.start_round(b"next", 2.0, 100.0)
 
-    queue.confirm(b"old", 3)
-    assert queue.take_ready(9) == []
-    queue.confirm(b"new", 4)
+    queue.confirm(first, 3)
+    assert call_ids(queue.take_ready(9)) == [1]
+    queue.confirm(second, 4)
 
-    assert [waiting.call_id for waiting in queue.take_ready(9)] == [1]
+    assert queue.take_ready(9) == [] and queue.late_answers == 1
     assert not queue.wants_round
+
+
+def test_an_answer_makes_a_due_retry_unnecessary() -> None:
+    queue = queue_of(1)
+    queue.start_round(b"1", 0.0, TIMEOUT)
+    queue.retry_unanswered(1.0)
+
+    queue.confirm(b"1", 3)
+
+    assert call_ids(queue.take_ready(3)) == [1] and not queue.wants_round
 
 
 def test_asking_again_gives_nobody_more_time() -> None:
@@ -170,7 +184,7 @@ def test_asking_again_gives_nobody_more_time() -> None:
     queue.start_round(b"old", 1.0, TIMEOUT)
     queue.add(read(2))
     queue.start_round(b"later", 1.5, TIMEOUT + 1)
-    queue.give_up_unanswered(1.2)
+    queue.retry_unanswered(1.2)
     assert [waiting.call_id for waiting in queue.take_expired(TIMEOUT - 0.1, TIMEOUT)] == []
     queue.start_round(b"new", 2.0, 100.0)
 
