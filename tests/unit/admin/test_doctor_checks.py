@@ -6,6 +6,7 @@ import pytest
 
 from etcdkit.admin.doctor.checks import CHECKS, check_is_complete
 from etcdkit.admin.doctor.facts import ClusterFacts, MemberFacts
+from etcdkit.admin.doctor.roles import RoleView
 from etcdkit.pb import rpc_pb2 as rpc
 
 NOW = 10**9
@@ -67,6 +68,17 @@ def syncs(fast, slow):
 )
 def test_what_the_metrics_mean(check, metrics, first, is_found):
     assert len(list(CHECKS[check](cluster(member(1, metrics, first))))) == is_found
+
+
+@pytest.mark.parametrize(("index", "is_found"), [(9, False), (11, False), (12, True), (500, True)])
+def test_a_member_that_is_behind_a_promotion_does_not_disagree(index, is_found):
+    facts = cluster(member(1), member(2), member(3))
+    facts.role_views = [
+        RoleView(name="m1", applied_before=10, applied_after=12, voter_ids={1, 2, 3}, learner_ids=set()),
+        RoleView(name="m2", applied_before=index, applied_after=index + 5, voter_ids={1, 2}, learner_ids={3}),
+    ]
+
+    assert len(list(CHECKS["agreement"](facts))) == is_found
 
 
 @pytest.mark.parametrize(("first", "last"), [(0, 0), (0, 7), (7, 0), (3, 7)])

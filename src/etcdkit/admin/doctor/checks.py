@@ -10,6 +10,7 @@ from itertools import permutations
 from typing import Final
 
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, MemberFacts
+from etcdkit.admin.doctor.roles import find_differences
 from etcdkit.base.certificate_expiry import WARNING_SECONDS, format_expiry
 from etcdkit.base.disk_space import reserve_for
 from etcdkit.base.errors import PermissionDenied, UserEmpty
@@ -115,6 +116,19 @@ def check_agreement(facts: ClusterFacts) -> Iterator[Finding]:
         shown = "; ".join(f"{url}: {' '.join(map(format_id, ids))}" for url, ids in facts.member_lists.items())
         command = f"{facts.etcdctl(*facts.endpoints)} endpoint status -w table  # if it stays so, stop the clients"
         yield Finding(f"The endpoints list different members ({shown}).", command, True)
+    yield from _compare_roles(facts)
+
+
+def _compare_roles(facts: ClusterFacts) -> Iterator[Finding]:
+    differences = [found for found in find_differences(facts.role_views) if found.is_certain]
+    for each in facts.members:
+        if own := [found for found in differences if found.member_id == each.member.ID]:
+            as_voter = ", ".join(sorted({found.as_voter.name for found in own}))
+            as_learner = ", ".join(sorted({found.as_learner.name for found in own}))
+            text = f"Member {each.name} is a voter for {as_voter}, but a learner for {as_learner}: writes can be lost."
+            # All members apply a removal alike, whichever side is right.
+            command = f"{facts.etcdctl()} member remove {format_id(each.member.ID)}"
+            yield Finding(text, f"{command}  # back up each member first; then add it again, without its data", True)
 
 
 def _compare_data(facts: ClusterFacts, odd: MemberFacts, others: list[MemberFacts]) -> str:

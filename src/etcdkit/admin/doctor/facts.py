@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from etcdkit.admin.doctor.roles import RoleView
 from etcdkit.base.ids import format_id
 from etcdkit.pb import rpc_pb2 as rpc
 
@@ -98,6 +99,7 @@ class ClusterFacts:
     cluster_id: int = 0
     members: list[MemberFacts] = field(default_factory=list)
     member_lists: dict[str, list[int]] = field(default_factory=dict)  # the ids that each given endpoint lists
+    role_views: list[RoleView] = field(default_factory=list)  # several of a member, if the first ones differ
     list_error: str = ""  # why there are no members
     leader_by_endpoint: dict[str, bool] = field(default_factory=dict)  # then: whether their metrics show a leader
     alarms: list[rpc.AlarmMember] | None = None  # None: no request that needs a quorum has succeeded

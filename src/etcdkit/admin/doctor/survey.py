@@ -1,6 +1,6 @@
 """Reads what the checks need from all members at once, by requests that each etcd from 3.5 on serves. Writes no key.
 
-    member list > each member's status, metrics, ports > hashes > status > requests through the log > users > metrics
+    member list > status, metrics, ports > hashes > status > roles > requests through the log > users > metrics
 
 What cannot be read is noted with the checks that need it.
 """
@@ -16,6 +16,7 @@ from typing import Final, TypeVar
 from etcdkit.admin.access import ClusterAccess
 from etcdkit.admin.doctor import probes
 from etcdkit.admin.doctor.facts import METRIC_CHECKS, ClusterFacts, Hash, MemberFacts
+from etcdkit.admin.doctor.roles import RoleView, find_differences
 from etcdkit.admin.errors import ClusterRefused
 from etcdkit.admin.member_metrics import NoMetrics
 from etcdkit.base.certificate_expiry import find_first_expiry
@@ -29,12 +30,14 @@ from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMembe
 
 ResponseT = TypeVar("ResponseT")
 AuthAnswer = rpc.AuthStatusResponse | rpc.AuthUserListResponse | rpc.AuthRoleListResponse
-Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | AuthAnswer
+Answer = rpc.StatusResponse | rpc.HashKVResponse | rpc.AlarmResponse | rpc.MemberListResponse | AuthAnswer
 AnswerT = TypeVar("AnswerT", bound=Answer)
 
 EXPIRY_METRIC: Final = "etcdkit_certificate_expiry_timestamp_seconds"
 # So many requests go through the log of each voter, so that an idle one has recent syncs, too.
 SYNC_PROBES: Final = 6
+# If the members list different roles, they are asked again: one may not have applied a promotion yet.
+ROLE_PAUSES_SECONDS: Final = (0.0, 0.2, 1.0)
 
 
 class Survey:
@@ -64,6 +67,8 @@ class Survey:
                 await self._read_hashes()
             if facts.wants("agreement", "lag", "hashes"):
                 await asyncio.gather(*map(self._read_later_status, answering))
+            if facts.wants("agreement"):
+                await self._read_roles([each for each in answering if each.later_status is not None])
             if facts.wants("commits", "quorum", "alarms", "syncs"):
                 await asyncio.gather(*map(self._commit, facts.voters))
             if facts.wants("hashes"):
@@ -292,6 +297,40 @@ class Survey:
     async def _read_later_status(self, each: MemberFacts) -> None:
         call = self._client(each.endpoint).maintenance.status()
         each.later_status = await self._ask(each, call, "the second status", "agreement", "lag", "hashes")
+
+    async def _read_roles(self, members: list[MemberFacts]) -> None:
+        facts = self._facts
+        for seconds in ROLE_PAUSES_SECONDS:
+            await asyncio.sleep(seconds)
+            views = [view for view in await asyncio.gather(*map(self._read_role_view, members)) if view]
+            facts.role_views += views
+            differences = find_differences(views)
+            if not differences or any(each.is_certain for each in find_differences(facts.role_views)):
+                return
+        name = differences[0].as_learner.name
+        facts.note_unchecked(f"the roles that {name} lists: they differ, but it is behind the others", "agreement")
+
+    async def _read_role_view(self, each: MemberFacts) -> RoleView | None:
+        client, what = self._client(each.endpoint), "the member list"
+        before = await self._ask(each, client.maintenance.status(), what, "agreement")
+        if before is None:
+            return None
+        if before.isLearner:  # a learner of 3.5 refuses to list the members
+            members = [rpc.Member(ID=each.member.ID, isLearner=True)]
+        elif listed := await self._ask(each, client.cluster.member_list(linearizable=False), what, "agreement"):
+            members = list(listed.members)
+        else:
+            return None
+        after = await self._ask(each, client.maintenance.status(), what, "agreement")
+        if after is None:
+            return None
+        return RoleView(
+            name=each.name,
+            applied_before=before.raftAppliedIndex,
+            applied_after=after.raftIndex,  # upstream changes its list before it raises the applied index
+            voter_ids=frozenset(member.ID for member in members if not member.isLearner),
+            learner_ids=frozenset(member.ID for member in members if member.isLearner),
+        )
 
     async def _commit(self, each: MemberFacts) -> None:
         """Ask for the alarms. That request is an entry of the log, which the member must apply, as it does a put."""
