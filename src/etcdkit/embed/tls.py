@@ -10,11 +10,10 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
-import functools
 import ipaddress
 import logging
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -27,7 +26,7 @@ from etcdkit.server.datadir.inspect import find_store_file
 from etcdkit.server.datadir.layout import DataDir
 from etcdkit.server.leases.forwarding import REQUESTS_AT_ONCE_MAX
 from etcdkit.transport.http1.client import IdleConnections
-from etcdkit.transport.http1.fetch import fetch
+from etcdkit.transport.http1.fetch import BODY_BYTES_MAX, HttpAnswer, fetch
 from etcdkit.transport.tls import Credentials, HandshakeLimiter, TlsClient, TlsFilesError, TlsServer, TlsSettings
 from etcdkit.transport.tls.ciphers import lacks_http2_suite
 from etcdkit.transport.tls.own_certificate import SMALL_KEY
@@ -56,7 +55,7 @@ class MemberTls:
         # How other members are reached, and asked something.
         self.client_of_peers = TlsClient(self.peers, loop=loop, local_ip=_choose_local_ip(config, log))
         self._idle = IdleConnections(REQUESTS_AT_ONCE_MAX, IDLE_SECONDS)
-        self.fetch = functools.partial(fetch, tls=self.client_of_peers, idle=self._idle)
+        self._election_timeout_seconds = config.election_timeout_seconds
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
         if _has_tls(config.listen_peer_urls):
@@ -67,6 +66,34 @@ class MemberTls:
             _check_own_certificate(self._clients, config, log, is_peer=False)
         if _has_tls((*config.listen_client_http_urls, *config.listen_metrics_urls)):
             _check(self._http1)
+
+    async def fetch(
+        self,
+        url: str,
+        *,
+        method: str = "GET",
+        body: bytes = b"",
+        headers: Mapping[str, str] | None = None,
+        timeout_seconds: float | None,
+        body_bytes_max: int = BODY_BYTES_MAX,
+    ) -> HttpAnswer:
+        """Ask another member. Raise OSError.
+
+        It gets at least an election timeout: a request takes several round trips, and only that setting tells how slow
+        the links are.
+        """
+        if timeout_seconds is not None:
+            timeout_seconds = max(timeout_seconds, self._election_timeout_seconds)
+        return await fetch(
+            url,
+            method=method,
+            body=body,
+            headers=headers,
+            timeout_seconds=timeout_seconds,
+            body_bytes_max=body_bytes_max,
+            tls=self.client_of_peers,
+            idle=self._idle,
+        )
 
     async def keep_connections(self) -> None:
         """Wait until cancelled, and then close the idle connections of `fetch`."""

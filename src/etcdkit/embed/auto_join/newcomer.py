@@ -50,6 +50,7 @@ from etcdkit.server.settings import ServerSettings
 from etcdkit.state.members import Member
 
 # Between the two surveys. Members that are not listed cannot be asked, but they dial ten times a second.
+# On slow links each call takes several round trips, so this and the next time are at least an election timeout.
 LISTEN_SECONDS: Final = 2.0
 # After such a call, the cluster counts as existing for this time.
 CALLED_SECONDS: Final = 5.0
@@ -91,6 +92,7 @@ class Newcomer:
         self._token = hash_token(identity.initial_cluster_token)
         self._proposal = ""
         self._called_at = -inf
+        self._listen_seconds = max(LISTEN_SECONDS, settings.election_timeout_seconds)
         self._ticket = store.load().own
         # A ticket of other flags proves nothing: with these, the member would begin another log than the founders.
         if not self._ticket.startswith(f"{self._plan}/"):
@@ -126,7 +128,7 @@ class Newcomer:
         )
 
     def _is_called(self) -> bool:
-        return self._clock() - self._called_at < CALLED_SECONDS
+        return self._clock() - self._called_at < max(CALLED_SECONDS, self._listen_seconds)
 
     def note_call(self) -> None:
         """A member with data has tried to send raft's messages to this peer port."""
@@ -138,7 +140,7 @@ class Newcomer:
         if not _with_data(survey):
             tickets = self._collect_tickets(survey)
             self._proposal = format_id(self._choose_cluster_id(tickets))
-            await asyncio.sleep(LISTEN_SECONDS)
+            await asyncio.sleep(self._listen_seconds)
             survey = await self._survey()
         if views := _with_data(survey):
             ids = sorted({format_id(view.cluster_id) for view in views})
@@ -336,7 +338,7 @@ class Newcomer:
         for _ in range(LISTEN_LOOKS):
             if self._is_called():
                 return
-            await asyncio.sleep(LISTEN_SECONDS / LISTEN_LOOKS)
+            await asyncio.sleep(self._listen_seconds / LISTEN_LOOKS)
         raise MustWait(f"no member calls this process, so {_show(old)} may still run on another machine")
 
     async def _check_version(self, helper: Member) -> str:

@@ -24,8 +24,8 @@ from etcdkit.state.members import Member
 from etcdkit.storage.snap.snapshotter import snap_db_file_name
 from etcdkit.storage.wal.reader import read_contents
 
-# The donor calls back before it answers.
-REQUEST_SECONDS_MAX: Final = 15.0
+# The donor calls back before it answers. That may take an election timeout, which is added.
+REQUEST_SECONDS_BASE: Final = 14.0
 POLL_SECONDS: Final = 1.0
 POLLS_PER_LOG_LINE: Final = 10
 # The donor verifies its store before the first byte. After so many polls, its disk hangs.
@@ -45,6 +45,7 @@ class Download:
         self._port = port
         self._inbox = inbox
         self._fetch = context.tls.fetch
+        self._request_seconds = REQUEST_SECONDS_BASE + context.config.election_timeout_seconds
         self._log = context.log
         self._pause_seconds = POLL_SECONDS
         self._was_costly = False
@@ -113,7 +114,7 @@ class Download:
         headers = {**dict(self._port.world.identity.headers()), NONCE_HEADER: self._port.renew_nonce()}
         try:
             answer = await self._fetch(
-                url + STATUS_PATH, method="POST", headers=headers, timeout_seconds=REQUEST_SECONDS_MAX
+                url + STATUS_PATH, method="POST", headers=headers, timeout_seconds=self._request_seconds
             )
         except OSError as error:
             raise Unusable(str(error) or "no answer in time") from None
