@@ -95,6 +95,7 @@ def _build_membership(
         on_version=lambda previous, version: log_version(log, previous, version, **ids),
         on_downgrade=lambda target: log_downgrade(log, target, settings.behavior),
     )
+    membership.past_learners = recovered.past_learners
     membership.recover()
     membership.adopt_store()
     if membership.downgrade_target:

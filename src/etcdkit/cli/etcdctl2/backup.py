@@ -21,7 +21,7 @@ import os
 import re
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -40,7 +40,9 @@ from etcdkit.server.datadir.offline import get_database
 from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.repair.database_state import find_states
 from etcdkit.server.repair.log_replay import V2State, find_learner_doubt, replay_v2
+from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import MEMBERS_PREFIX, REMOVED_PREFIX
+from etcdkit.state.members.roster import Roster
 from etcdkit.state.request.proposal import CLUSTER_MEMBER_ATTR_SET, V2, decode_entry_data
 from etcdkit.storage.bolt.reader import Item
 from etcdkit.storage.bolt.rewrite import Source, rewrite_bolt
@@ -48,6 +50,7 @@ from etcdkit.storage.schema import buckets, meta
 from etcdkit.storage.snap import Snapshotter
 from etcdkit.storage.wal import Wal, WalSnapshot, files
 from etcdkit.storage.wal.reader import read_contents, valid_snapshot_entries
+from etcdkit.storage.wal.stored_entries import StoredEntries
 
 # The log is copied in writes of this size, each with a sync.
 BATCH_BYTES: Final = 4 << 20
@@ -106,24 +109,25 @@ def copy_member(source: DataDir, target: DataDir, *, with_v3: bool, on_ignored: 
 
 def _make_snapshot(
     original: Snapshot,
-    entries: Sequence[Entry],
+    entries: StoredEntries,
     source: DataDir,
     target: DataDir,
     on_ignored: Callable[[IgnoredEntry], None],
 ) -> Snapshot:
     """Return a snapshot with the keys of API 2 after all entries."""
 
-    def replay(member_ids: set[int]) -> V2State:
+    def replay(roster: Roster) -> V2State:
+        past_learners = find_past_learners(entries.conf_changes(), roster)
         with tempfile.TemporaryDirectory(dir=target.snap) as scratch:
-            return replay_v2(original, entries, Path(scratch), member_ids=member_ids)
+            return replay_v2(original, entries, Path(scratch), past_learners=past_learners)
 
     if not entries and original.is_empty():
         return original
-    v2 = replay(set())
+    v2 = replay(Roster())
     if v2.refused_learners:  # That depends on a flag of the member, so only its database knows.
         state = next(find_states(source, find_store_file(source)), None)  # takes no lock on our store
-        v2 = replay(state.member_ids) if state else v2
-        if doubt := find_learner_doubt(v2, state.members_index if state else 0):
+        v2 = replay(state.roster) if state else v2
+        if doubt := find_learner_doubt(v2, state.roster.index if state else 0):
             on_ignored(IgnoredEntry(entries[v2.refused_learners[-1] - original.index - 1], f"uncertain: {doubt}"))
     if v2.index < original.index + len(entries):
         raise StorageError(f"entry {v2.index + 1} of the log cannot be applied")

@@ -16,7 +16,6 @@ from etcdkit.base.invariant import EntriesLost, LogRefused, StorageError
 from etcdkit.base.log import log_error, log_warn
 from etcdkit.embed.self_repair.context import RepairContext
 from etcdkit.embed.settings.errors import AlreadyBootstrapped, StartError
-from etcdkit.server.bootstrap.past_learners import find_past_learners
 from etcdkit.server.bootstrap.recover import Identity
 from etcdkit.server.datadir.decide import Plan, decide
 from etcdkit.server.datadir.facts import Facts
@@ -149,7 +148,6 @@ class SelfRepair:
         server.metrics.self_repair_last_seconds = record.repair_times[-1] if record.repair_times else 0
         server.metrics.is_store_unconfirmed = record.is_unchecked
         server.metrics.is_unconfirmed_copy = record.is_unconfirmed_copy(server.member_id)
-        server.membership.past_learners = find_past_learners(plan)
         self._is_rebuilding = record.is_rebuilding
         if record.is_rebuilding:
             server.state.applier.rebuild_index = server.recovered.hard_state.commit
@@ -184,7 +182,7 @@ class SelfRepair:
         except EtcdError as error:
             log_warn(server.log, "self-repair: cannot defragment the rebuilt store", error=str(error))
         with suppress(StorageError):
-            self._record.update(is_rebuilding=False, member_ids=(), members_index=0)
+            self._record.save(self._record.load().without_rebuild())
 
     def on_closed(self, server: Server) -> None:
         error = server.fatal.result() if server.fatal.done() else None

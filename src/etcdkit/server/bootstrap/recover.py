@@ -33,7 +33,10 @@ from etcdkit.server.bootstrap.new_cluster import NewCluster, plan_new_cluster
 from etcdkit.server.datadir.act import check_unchanged
 from etcdkit.server.datadir.decide import Plan, refuse_missing_log
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members import Member as ClusterMember
+from etcdkit.state.members.membership import PastLearners
+from etcdkit.state.members.roster import merge_rosters
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets, meta
@@ -85,6 +88,7 @@ class Recovered:
     remotes: tuple[ClusterMember, ...] = ()
     joined_version: str = ""  # the version with which this member has just joined
     is_snapshot_unsaved: bool = False  # a snapshot is due at once, as when `snapshot` was made from the store
+    past_learners: PastLearners = field(default_factory=dict)
     is_forced: bool = False
     discarded_count: int = 0  # entries that a forced restart dropped
 
@@ -112,7 +116,7 @@ class Recovered:
             change = raft_pb2.ConfChange.FromString(entry.data)
             if change.type == raft_pb2.ConfChangeAddNode:
                 voters.add(change.node_id)
-            elif change.type in (raft_pb2.ConfChangeRemoveNode, raft_pb2.ConfChangeAddLearnerNode):
+            elif change.type == raft_pb2.ConfChangeRemoveNode:
                 voters.discard(change.node_id)
         return voters == {self.member_id}
 
@@ -216,6 +220,8 @@ def _restart(plan: Plan, snapshotter: Snapshotter, identity: Identity, unsafe_no
     v2store = V2Store()
     if not snapshot.is_empty():
         v2store.recovery(snapshot.data)
+    roster = merge_rosters(plan.source.roster, plan.facts.repair.record.roster)
+    past_learners = find_past_learners(log.entries.conf_changes(), roster, plan.entries_after)
     wal, _ = Wal.open(str(plan.facts.data_dir.wal), log.start, unsafe_no_fsync=unsafe_no_fsync, as_read=log.as_read)
     # Only after the log was locked: before, these files could belong to a running member.
     snapshotter.remove_orphans()
@@ -241,6 +247,7 @@ def _restart(plan: Plan, snapshotter: Snapshotter, identity: Identity, unsafe_no
         is_new=False,
         joined_version=identity.joined_version,
         is_snapshot_unsaved=snapshot is not log.snapshot,
+        past_learners=past_learners,
     )
 
 

@@ -6,7 +6,6 @@ etcd looks only at the snapshot. Here the log counts, too: it may have the only 
 from __future__ import annotations
 
 from etcdkit.base.invariant import StorageError
-from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState
 from etcdkit.server.bootstrap.recover import Recovered
 from etcdkit.server.settings import ServerSettings
@@ -28,11 +27,11 @@ def check_no_v2_content(settings: ServerSettings, recovered: Recovered, backend:
         store.recovery(recovered.snapshot.data)
     # Entries about members count in the store's index, which requests with prevIndex compare.
     membership = ClusterMembership(store, backend, learners_max=settings.max_learners)
+    membership.past_learners = recovered.past_learners
     membership.recover()
     for entry in recovered.entries:
         if entry.type != ENTRY_NORMAL:
-            change = raft_pb2.ConfChange.FromString(entry.data)
-            membership_entries.apply_change(membership, change, lambda change: ConfState(), mirror=False)
+            membership_entries.apply_change_entry(membership, entry, lambda change: ConfState(), mirror=False)
         elif entry.data:
             proposal = decode_entry_data(entry.data)
             if proposal.kind == kinds.V2:

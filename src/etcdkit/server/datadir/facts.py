@@ -15,7 +15,8 @@ from etcdkit.server.datadir.layout import DataDir, Fingerprint
 from etcdkit.server.datadir.peers import PeerFacts, Place
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.store_id import IdFile
-from etcdkit.storage.schema.buckets import Bucket
+from etcdkit.state.members.roster import Roster, read_roster
+from etcdkit.storage.schema.buckets import MEMBERS, Bucket
 from etcdkit.storage.wal import WalSnapshot, reader
 from etcdkit.storage.wal.stored_entries import StoredEntries
 
@@ -58,6 +59,10 @@ class DatabaseFacts:
     @property
     def is_just_restored(self) -> bool:
         return self.is_bolt and self.term == RESTORE_TERM
+
+    @property
+    def roster(self) -> Roster:
+        return read_roster(self.index, self.member_ids, self.cluster_records.get(MEMBERS, {}))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -143,7 +148,7 @@ class RepairFacts:
     is_store_new: bool = False  # this start has repaired it
     # These are read only if there is a sign of a fault.
     place: Place | None = None
-    snapshot_member_ids: set[int] = field(default_factory=set)  # removed ones, too
+    snapshot_roster: Roster = Roster()
     may_lack_volume: bool = False
     rebuild_index: int | None = None  # the snapshot after which the log can rebuild the store: 0 for none
     room_error: str = ""  # why the disk cannot take a rebuilt store

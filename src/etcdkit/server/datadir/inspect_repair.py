@@ -16,6 +16,7 @@ from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.state.members import Member
 from etcdkit.state.members.member import is_promotion
 from etcdkit.state.members.membership import read_members, read_removed_ids
+from etcdkit.state.members.roster import make_roster
 from etcdkit.state.request.proposal import DOWNGRADE_INFO_SET
 from etcdkit.state.v2store import V2Store
 from etcdkit.storage.maintenance_rules import check_copy
@@ -34,7 +35,7 @@ def read_repair_facts(facts: Facts, without_store: Facts) -> None:
     if not log.snapshot.is_empty():
         v2store.recovery(log.snapshot.data)
     members = read_members(v2store)
-    repair.snapshot_member_ids = {*(member.id for member in members), *read_removed_ids(v2store)}
+    repair.snapshot_roster = make_roster(log.snapshot.index, members, read_removed_ids(v2store))
     repair.place = _read_place(log, members)
     if database.state == State.ABSENT:
         repair.may_lack_volume = not facts.snap_files or old_layout.is_expected(facts.data_dir)
@@ -56,6 +57,8 @@ def _read_place(log: LogFacts, of_snapshot: list[Member]) -> Place:
                 del members[change.node_id]
             elif is_promotion(change.context):
                 members[change.node_id] = members[change.node_id].as_voter()
+            elif change.type == raft_pb2.ConfChangeAddLearnerNode:  # it never turns a voter into a learner
+                members.setdefault(change.node_id, Member.from_json(change.context))
             else:
                 members[change.node_id] = Member.from_json(change.context)
     return Place(cluster_id=log.cluster_id, member_id=log.member_id, members=list(members.values()))

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from etcdkit.base.files import sync_directory, write_atomically
 from etcdkit.base.invariant import StorageError
+from etcdkit.state.members.roster import Roster
 from etcdkit.storage.wal.files import storage_errors
 
 FILE_NAME: Final = "self-repair.json"
@@ -26,8 +27,9 @@ VERSION: Final = 1
 # A disk that needs more is failing, and each repair costs a peer a copy of its store.
 DAILY_REPAIRS_MAX: Final = 3
 DAY_SECONDS: Final = 24 * 3600
-_DETAILS: Final = ("lost_index", "origin_id", "donor_id", "is_rebuilding", "member_ids", "members_index")
-_LISTS: Final = ("repair_times", "member_ids")
+_ID_LISTS: Final = ("member_ids", "voter_ids", "learner_ids")
+_DETAILS: Final = ("lost_index", "origin_id", "donor_id", "is_rebuilding", "members_index", *_ID_LISTS)
+_LISTS: Final = ("repair_times", *_ID_LISTS)
 # Release 0.5.0 does not write it. So guards without it were changed after a rollback, and the details are out of date.
 _ENDING: Final = b"\n"
 
@@ -46,6 +48,8 @@ class RepairRecord:
     is_rebuilding: bool = False  # the store is being made from the log
     member_ids: tuple[int, ...] = ()  # for that: all that the cluster has ever accepted
     members_index: int = 0  # up to this entry
+    voter_ids: tuple[int, ...] = ()  # at that entry; release 0.6.0 records no roles
+    learner_ids: tuple[int, ...] = ()
     repairs_total: int = 0
     repair_times: tuple[int, ...] = ()  # Unix seconds of the last DAILY_REPAIRS_MAX repairs
 
@@ -64,6 +68,27 @@ class RepairRecord:
         if self.lost_id == member_id:
             index = max(index, self.lost_index) if self.lost_index else 0
         return replace(self, lost_id=member_id, lost_index=index)
+
+    @property
+    def roster(self) -> Roster:
+        return Roster(
+            index=self.members_index,
+            ids=frozenset(self.member_ids),
+            voter_ids=frozenset(self.voter_ids),
+            learner_ids=frozenset(self.learner_ids),
+        )
+
+    def with_roster(self, roster: Roster) -> RepairRecord:
+        return replace(
+            self,
+            members_index=roster.index,
+            member_ids=tuple(sorted(roster.ids)),
+            voter_ids=tuple(sorted(roster.voter_ids)),
+            learner_ids=tuple(sorted(roster.learner_ids)),
+        )
+
+    def without_rebuild(self) -> RepairRecord:
+        return replace(self.with_roster(Roster()), is_rebuilding=False)
 
 
 _GUARDS: Final = frozenset(asdict(RepairRecord())).difference(_DETAILS)

@@ -22,6 +22,7 @@ from etcdkit.server.datadir.facts import Facts, State
 from etcdkit.server.datadir.peers import PeerFacts, StoreVerdict, find_awaited, judge
 from etcdkit.server.datadir.record import RepairRecord
 from etcdkit.server.datadir.refusal import Reason, StartRefusal
+from etcdkit.state.members.roster import merge_rosters
 from etcdkit.storage.rescue_command import rescue_command, without_advice
 
 if TYPE_CHECKING:
@@ -224,9 +225,7 @@ def record_rebuild(facts: Facts) -> RepairRecord:
     """The old store and the `.snap` files are set aside next, so keep what they know about the members."""
     repair, database = facts.repair, facts.database
     record = replace(_record_unconfirmed(facts), donor_id=0, is_rebuilding=True)
-    member_ids = {*record.member_ids, *database.member_ids, *repair.snapshot_member_ids}
-    index = max(database.index if database.member_ids else 0, facts.log.snapshot.index, record.members_index)
-    return replace(record, member_ids=tuple(sorted(member_ids)), members_index=index)
+    return record.with_roster(merge_rosters(repair.snapshot_roster, database.roster, record.roster))
 
 
 def record_install(plan: Plan) -> RepairRecord:
@@ -243,7 +242,7 @@ def record_start(plan: Plan, member_id: int, *, is_forced: bool) -> RepairRecord
     record = replace(record_install(plan), lost_id=0, donor_id=0, is_replaced=False)
     is_new_history = plan.source.is_just_restored or not plan.facts.log.is_intact
     if is_new_history:
-        record = replace(record, is_rebuilding=False, member_ids=(), members_index=0)
+        record = record.without_rebuild()
     if plan.is_rebuild:
         record = replace(record, is_rebuilding=True)
     if record.differs and (is_forced or repair.is_accepted or not plan.keeps_store):

@@ -20,6 +20,7 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.server.datadir import old_layout
 from etcdkit.server.datadir.layout import DataDir
+from etcdkit.state.members.roster import Roster, read_roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.backend.checksums.blocks import MIGRATED_KEY, MIGRATION_KEY
 from etcdkit.storage.backend.pages.file_format import is_lmdb
@@ -88,6 +89,7 @@ class DatabaseState:
     # These records can be read, but show signs of damage.
     suspects: list[Suspect] = field(default_factory=list)
     member_ids: set[int] = field(default_factory=set)  # removed ones, too
+    member_records: dict[bytes, bytes] = field(default_factory=dict)
     compared_after: int = 0  # the values after this revision were compared with the log
 
     @property
@@ -107,9 +109,10 @@ class DatabaseState:
         return any(gap.bucket in wanted for gap in self.gaps)
 
     @property
-    def members_index(self) -> int:
-        """The entry up to which `member_ids` has all members that the cluster accepted."""
-        return 0 if self.lacks(*_MEMBER_BUCKETS) else self.index
+    def roster(self) -> Roster:
+        if self.lacks(*_MEMBER_BUCKETS):
+            return Roster(ids=frozenset(self.member_ids))
+        return read_roster(self.index, self.member_ids, self.member_records)
 
     def copy_to(self, backend: Backend) -> None:
         """Write all items to an empty database."""
@@ -154,6 +157,7 @@ def find_states(data_dir: DataDir, store: Path | None) -> Iterator[DatabaseState
             index=summary.index,
             revision=summary.revision,
             member_ids=summary.member_ids,
+            member_records=summary.member_records,
             trusted_after=summary.revision,
             predates_checksums=True,
         )
@@ -167,6 +171,7 @@ class _Summary:
         self.newest = b""
         self.compacted = 0
         self.member_ids: set[int] = set()
+        self.member_records: dict[bytes, bytes] = {}
         self.empty: list[bytes] = []  # records without content
         self.with_zero_sector: list[Suspect] = []
         self.with_zero_end: list[Suspect] = []
@@ -186,6 +191,8 @@ class _Summary:
             self.compacted = decode_revision(value)[0]
         elif bucket in _MEMBER_BUCKETS and is_member_id(key):
             self.member_ids.add(int(key, 16))
+            if bucket == buckets.MEMBERS:
+                self.member_records[key] = value
 
     def find_emptied(self) -> list[Gap]:
         """Return a gap for each record whose size was zeroed. Only the mark of a raised revision is empty by right."""
@@ -220,6 +227,7 @@ def _read_store(path: Path) -> list[DatabaseState]:
                 index=summary.index,
                 revision=summary.revision,
                 member_ids=summary.member_ids,
+                member_records=summary.member_records,
                 gaps=salvage.gaps + emptied,
                 missing_records=None if emptied else salvage.missing_records,
                 is_openable=salvage.is_whole and not emptied and len(file.roots) == 2,

@@ -6,7 +6,7 @@ members belong to the v2 store: they count in its index, which v2 requests compa
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,13 +14,14 @@ from typing import Final
 
 from etcdkit.base.errors import LeaseNotFound, TooManyLearners
 from etcdkit.base.invariant import InvariantError
-from etcdkit.pb import raft_pb2, rpc_pb2
+from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, ConfState, Entry, Snapshot
 from etcdkit.server.bootstrap.recover import prepare_backend
 from etcdkit.state.alarm import AlarmStore
 from etcdkit.state.apply.applier import Applier, Result
 from etcdkit.state.lease.lessor import Lessor, minimum_ttl_seconds
 from etcdkit.state.members import ClusterMembership
+from etcdkit.state.members.membership import PastLearners
 from etcdkit.state.mvcc.store import Store
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.proposal import Proposal, decode_entry_data
@@ -70,16 +71,7 @@ def puts_of(proposal: Proposal) -> list[rpc_pb2.PutRequest]:
 
 
 class _OfflineMembership(ClusterMembership):
-    """A membership that does not depend on the version and the flags of this program, but on those of the member."""
-
-    accepted_ids: Collection[int] = ()
-
-    def check_change(self, change: raft_pb2.ConfChange) -> None:
-        try:
-            super().check_change(change)
-        except TooManyLearners:
-            if change.node_id not in self.accepted_ids:
-                raise
+    """A membership that does not depend on the version of this program."""
 
     def _check_local_version(self) -> None:
         """No member starts here, so the cluster may have any version."""
@@ -173,12 +165,12 @@ def replay_v2(
     entries: Iterable[Entry],
     scratch: Path,
     *,
-    member_ids: Collection[int] = (),
+    past_learners: PastLearners | None = None,
     past_gaps: bool = False,
 ) -> V2State:
     """Return the v2 store after the entries that follow `snapshot`; without `past_gaps` it ends at the first gap.
 
-    `member_ids`: all that the cluster is known to have accepted. An empty database is made in `scratch`.
+    An empty database is made in `scratch`.
     """
     v2store = V2Store()
     if not snapshot.is_empty():
@@ -188,7 +180,7 @@ def replay_v2(
     with closing(Backend.open(scratch)) as backend:
         backend.end_entry(_LAST_INDEX, 0)  # so the applier skips the requests for the database
         replay = OfflineApplier(backend, v2store)
-        replay.membership.accepted_ids = member_ids
+        replay.membership.past_learners = past_learners or {}
         for entry in entries:
             is_next = entry.index == index + 1
             if not is_next and not past_gaps:

@@ -49,7 +49,9 @@ from etcdkit.server.repair.log_remains import LogRemains, read_remains
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, find_learner_doubt, replay_v2
 from etcdkit.server.repair.lost_records import refill
 from etcdkit.server.repair.value_check import check_values, clear_confirmed
+from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members.membership import VERSION_PATH
+from etcdkit.state.members.roster import merge_rosters
 from etcdkit.state.members.versions import behavior_of
 from etcdkit.state.request.proposal import CLUSTER_VERSION_SET
 from etcdkit.state.v2store import V2Store
@@ -348,11 +350,12 @@ class _Work:
         in_order = heapq.merge(entries, lost_v3, key=lambda entry: entry.index)
         # A restored member got its v2 keys with a snapshot, so its log does not have them.
         is_start_lost = snapshot.is_empty() and not self._is_from_nothing and self._log.reaches_from(0) > 0
+        roster = merge_rosters(*(state.roster for state in self._states))
         v2 = replay_v2(
             snapshot,
             [] if is_start_lost and not self._apply_uncertain else in_order,
             self._scratch / "v2",
-            member_ids={member_id for state in self._states for member_id in state.member_ids},
+            past_learners=find_past_learners(entries.conf_changes(), roster),
             past_gaps=self._apply_uncertain,
         )
         exact = 0 if is_start_lost else v2.index
@@ -368,7 +371,7 @@ class _Work:
                 self.has_unapplied = not self._apply_uncertain
                 if self._apply_uncertain:
                     self.uncertain.append(f"requests of the v2 API after raft index {exact}: applied where readable")
-        if doubt := find_learner_doubt(v2, max((state.members_index for state in self._states), default=0)):
+        if doubt := find_learner_doubt(v2, roster.index):
             self.uncertain.append(doubt)
         members = {int(key, 16) for key in _read_keys(database, buckets.MEMBERS) if is_member_id(key)}
         self._name_uncommitted(max(len(members), len(v2.voter_ids)))

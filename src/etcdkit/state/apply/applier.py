@@ -29,10 +29,10 @@ from typing import Any
 from etcdkit.base.errors import Corrupt, EtcdError, NoSpace
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.tracebacks import without_frames
-from etcdkit.pb import raft_pb2, rpc_pb2
+from etcdkit.pb import rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, ENTRY_NORMAL, Entry, Snapshot
 from etcdkit.state.alarm import CORRUPT, NOSPACE, AlarmStore
-from etcdkit.state.apply.membership import TakeIntoUse, apply_change
+from etcdkit.state.apply.membership import TakeIntoUse, apply_change_entry
 from etcdkit.state.apply.membership import apply_request as apply_membership_request
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.apply.v2_requests import apply_request as apply_v2_request
@@ -254,8 +254,7 @@ class Applier:
             raise InvariantError(f"entry {entry.index} of type {entry.type} is no configuration change that etcd makes")
         self._term = entry.term
         is_new = entry.index > self._consistent_index
-        change = raft_pb2.ConfChange.FromString(entry.data)
-        result = apply_change(self._membership, change, take_into_use, mirror=is_new)
+        result = apply_change_entry(self._membership, entry, take_into_use, mirror=is_new)
         if is_new:
             if result.error is None:
                 self._backend.put(buckets.META, meta.CONF_STATE, meta.encode_conf_state(result.conf_state))

@@ -17,18 +17,32 @@ from typing import Any
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import raft_pb2
-from etcdkit.pb.raft_values import ConfState
+from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.state.members.change import ADDED, PROMOTED, REFUSED, REMOVED, UPDATED, MembershipChange
 from etcdkit.state.members.member import Member, is_promotion
-from etcdkit.state.members.membership import ClusterMembership
+from etcdkit.state.members.membership import ClusterMembership, Verdict
 from etcdkit.state.request import proposal as kinds
 
 # Applies a change to raft, and returns the resulting configuration.
 TakeIntoUse = Callable[[raft_pb2.ConfChange], ConfState]
 
 
+def apply_change_entry(
+    membership: ClusterMembership, entry: Entry, take_into_use: TakeIntoUse, *, mirror: bool
+) -> MembershipChange:
+    """Apply the change of a log entry. A replayed one has the result that it had, as far as that is known."""
+    change = raft_pb2.ConfChange.FromString(entry.data)
+    verdict = membership.past_learners.get((entry.term, entry.index))
+    return apply_change(membership, change, take_into_use, mirror=mirror, verdict=verdict)
+
+
 def apply_change(
-    membership: ClusterMembership, change: raft_pb2.ConfChange, take_into_use: TakeIntoUse, *, mirror: bool
+    membership: ClusterMembership,
+    change: raft_pb2.ConfChange,
+    take_into_use: TakeIntoUse,
+    *,
+    mirror: bool,
+    verdict: Verdict | None = None,
 ) -> MembershipChange:
     """Apply `change`, or refuse it; `mirror` as in `ClusterMembership`."""
     member_id = change.node_id
@@ -36,7 +50,7 @@ def apply_change(
     member: Member | None = None
     error: EtcdError | None = None
     try:
-        membership.check_change(change)
+        membership.check_change(change, verdict)
     except EtcdError as refusal:
         error = refusal
         change.node_id = 0

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Sequence
+from enum import Enum
 from typing import Final
 
 from etcdkit.base.behavior import V3_5, Behavior
@@ -49,6 +50,18 @@ VERSION_PATH = "/0/version"
 LEARNERS_MAX: Final = 1
 
 
+class Verdict(Enum):
+    """What is known about a past request to add a member; see `state.apply.past_learners`."""
+
+    ACCEPTED = "accepted"
+    REFUSED = "refused"
+    UNLISTED = "unlisted"  # the files do not know the member
+
+
+# By the term and the index of the entry: a new leader may put another entry at the same index.
+PastLearners = dict[tuple[int, int], Verdict]
+
+
 class ClusterMembership:
     """The members, the removed members and the cluster version."""
 
@@ -71,7 +84,7 @@ class ClusterMembership:
         self.downgrade_target = ""  # like "3.4.0" while a downgrade to it is allowed
         self.on_version = on_version or _ignore_version
         self.on_downgrade = on_downgrade or _ignore_downgrade
-        self.past_learners: dict[int, bool] = {}  # whether each was accepted, by the limit of its time
+        self.past_learners: PastLearners = {}
         self._learners_max = learners_max
         self._v2store = v2store
         self._backend = backend
@@ -132,7 +145,7 @@ class ClusterMembership:
                 "If the other members run, remove this one from the cluster, and add it again without its data"
             )
 
-    def check_change(self, change: raft_pb2.ConfChange) -> None:
+    def check_change(self, change: raft_pb2.ConfChange, verdict: Verdict | None = None) -> None:
         """Raise the EtcdError with which all members refuse `change` at this index of the log.
 
         Upstream: RaftCluster.ValidateConfigurationChange.
@@ -140,16 +153,16 @@ class ClusterMembership:
         if change.node_id in self._removed:
             raise MemberNotFound
         try:
-            self._check_known(change)
+            self._check_known(change, verdict)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise InvariantError(f"a configuration change of member {change.node_id:x} is unreadable") from error
 
-    def _check_known(self, change: raft_pb2.ConfChange) -> None:
+    def _check_known(self, change: raft_pb2.ConfChange, verdict: Verdict | None) -> None:
         known = self._members.get(change.node_id)
         kind = change.type
         if kind in (raft_pb2.ConfChangeAddNode, raft_pb2.ConfChangeAddLearnerNode):
             if not is_promotion(change.context):
-                self._check_newcomer(known, Member.from_json(change.context))
+                self._check_newcomer(known, Member.from_json(change.context), verdict)
             elif known is None:
                 raise MemberNotFound
             elif not known.is_learner:
@@ -160,16 +173,22 @@ class ClusterMembership:
         if kind == raft_pb2.ConfChangeUpdateNode:
             self._check_urls_are_free(Member.from_json(change.context), but_for=known.id)
 
-    def _check_newcomer(self, known: Member | None, newcomer: Member) -> None:
+    def _check_newcomer(self, known: Member | None, newcomer: Member, verdict: Verdict | None) -> None:
         if known is not None:
             raise MemberExist
         self._check_urls_are_free(newcomer, but_for=None)
-        if newcomer.is_learner:
-            learners = sum(member.is_learner for member in self._members.values())
-            was_accepted = self.past_learners.get(newcomer.id)
-            # The store of an old etcd may lack members, but it allowed only one learner.
-            if not was_accepted and (learners >= self._learners_max or (learners and was_accepted is not None)):
-                raise TooManyLearners
+        if newcomer.is_learner and not self._admits_learner(verdict):
+            raise TooManyLearners
+        if verdict is Verdict.REFUSED:  # a voter whose ID was a learner's, which the replay adds by a later entry
+            raise MemberExist
+
+    def _admits_learner(self, verdict: Verdict | None) -> bool:
+        learners = sum(member.is_learner for member in self._members.values())
+        if verdict is None:
+            return learners < self._learners_max
+        if verdict is Verdict.UNLISTED:  # the store of an old etcd may lack members, but it allowed only one learner
+            return learners < min(self._learners_max, LEARNERS_MAX)
+        return verdict is Verdict.ACCEPTED
 
     def _check_urls_are_free(self, wanted: Member, *, but_for: int | None) -> None:
         others = [member for member in self._members.values() if member.id != but_for]

@@ -14,6 +14,8 @@ from etcdkit.server.datadir.snap_files import find_snapshot
 from etcdkit.server.datadir.store_id import IdFile, make_id
 from etcdkit.server.repair.log_replay import OfflineApplier
 from etcdkit.server.repair.rescue import rescue
+from etcdkit.state.apply.past_learners import find_past_learners
+from etcdkit.state.members.roster import Roster
 from etcdkit.storage.backend import Backend
 from etcdkit.storage.wal import Wal
 from tests.unit.server.repair.test_log_replay import add_member, entry, v2
@@ -35,7 +37,7 @@ def write_member(data_dir, entries, *, own_id=1, accepted_ids=(), open_store=Bac
         wal.persist(wal.encode(entries, HardState(1, 1, len(entries))))
     with closing(open_store(member)) as backend:
         replay = OfflineApplier(backend)
-        replay.membership.accepted_ids = accepted_ids
+        replay.membership.past_learners = find_past_learners(LEARNERS[:3], Roster(ids=frozenset(accepted_ids)))
         for each in entries:
             replay.apply(each)
 

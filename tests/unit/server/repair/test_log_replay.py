@@ -7,7 +7,9 @@ import pytest
 from etcdkit.pb import raft_internal_pb2, raft_pb2, rpc_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry, Snapshot
 from etcdkit.server.repair.log_replay import OfflineApplier, changes_database, replay_v2
+from etcdkit.state.apply.past_learners import find_past_learners
 from etcdkit.state.members import Member
+from etcdkit.state.members.roster import Roster
 from etcdkit.state.v2store.requests import RequestV2
 from etcdkit.storage.backend import Backend
 from tests.unit.state.mvcc.store_on_disk import index_of
@@ -57,7 +59,8 @@ def test_the_v2_store_is_exact_up_to_the_first_gap(entries, past_gaps, late, tmp
 def test_a_second_learner_counts_if_the_member_allowed_it(member_ids, index, tmp_path):
     learners = [add_member(number, number, is_learner=True) for number in (2, 3)]
     entries = [add_member(1, 1), *learners, v2(4, "POST", "/1/queue")]
-    state = replay_v2(Snapshot(), entries, tmp_path, member_ids=member_ids)
+    past_learners = find_past_learners(learners, Roster(ids=frozenset(member_ids)))
+    state = replay_v2(Snapshot(), entries, tmp_path, past_learners=past_learners)
     assert state.store.list_children("/1/queue") == [f"/1/queue/{index:020}"]
 
 
