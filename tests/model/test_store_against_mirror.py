@@ -253,8 +253,8 @@ class StoreMachine(RuleBasedStateMachine):
         found = run_steps(self.store.hash_steps(revision, slice_records))
         assert (found.hash, found.compact_revision) == (expected, self.mirror.compacted)
 
-    @rule(start=st.integers(-12, 0), limit=st.integers(1, 6))
-    def read_history(self, start: int, limit: int) -> None:
+    @rule(start=st.integers(-12, 0), limit=st.integers(1, 6), enough_bytes=st.sampled_from([1, 30, 1 << 20]))
+    def read_history(self, start: int, limit: int, enough_bytes: int) -> None:
         """Watchers see every change since compaction once, and no revision in two parts."""
         revision = max(1, self.mirror.current + start)
         if revision < self.mirror.compacted:
@@ -265,7 +265,7 @@ class StoreMachine(RuleBasedStateMachine):
         found: list[tuple[int, bytes, Message, bool]] = []
         end = self.mirror.current + 1
         while revision < end:
-            changes, next_revision = self.store.changes_between(revision, end, limit)
+            changes, next_revision = self.store.changes_between(revision, end, limit, enough_bytes)
             assert all([revision <= change.revision < next_revision for change in changes])
             found += [(c.revision, c.key, KeyValue.FromString(c.kv_bytes), c.is_delete) for c in changes]
             revision = next_revision

@@ -199,8 +199,8 @@ def ignore_open_write(keyspace: Keyspace, *arguments: Any) -> None:
 right_keyspace = Keyspace.__init__
 
 
-def forget_an_event(self: Store, start_revision: int, end_revision: int, limit: int = 1000) -> Any:
-    changes, next_revision = right_changes(self, start_revision, end_revision, limit)
+def forget_an_event(self: Store, start_revision: int, end_revision: int, *limits: int) -> Any:
+    changes, next_revision = right_changes(self, start_revision, end_revision, *limits)
     return changes[:-1], next_revision
 
 

@@ -161,12 +161,16 @@ class VirtualBackend:
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
         return [self.get(buckets.KEY, record) for record in records]
 
-    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
+    def scan(
+        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+    ) -> list[Item]:
         table = self.database.tables[bucket]
         found: list[Item] = []
+        size = 0
         for key in table.irange(start, end, inclusive=(True, False)):
             found.append((key, table[key]))
-            if len(found) == limit:
+            size += len(table[key])
+            if len(found) == limit or 0 < enough_bytes <= size:
                 break
         return found
 

@@ -31,7 +31,7 @@ from etcdkit.base.behavior import V3_5, Behavior
 from etcdkit.base.errors import Compacted, FutureRev
 from etcdkit.pb.rpc_pb2 import CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
 from etcdkit.state.mvcc import restore, txn
-from etcdkit.state.mvcc.answer import SLICE_KVS, Answer, Content, Steps, run_steps
+from etcdkit.state.mvcc.answer import SLICE_BYTES, SLICE_KVS, Answer, Content, Steps, run_steps
 from etcdkit.state.mvcc.attachments import LeaseAttachments, NoLeases
 from etcdkit.state.mvcc.change import Change
 from etcdkit.state.mvcc.compaction import Compaction
@@ -217,15 +217,17 @@ class Store:
         changes, self._keyspace.changes = self._keyspace.changes, []
         return changes
 
-    def changes_between(self, start_revision: int, end_revision: int, limit: int = 1000) -> tuple[list[Change], int]:
+    def changes_between(
+        self, start_revision: int, end_revision: int, limit: int = 1000, enough_bytes: int = SLICE_BYTES
+    ) -> tuple[list[Change], int]:
         """Return the changes of [start, end) and the revision to continue from: `end_revision` if all were read.
 
-        About `limit` changes at most; the changes of one revision stay together. Raise Compacted if part of the history
-        is gone.
+        About `limit` changes or `enough_bytes` at most; the changes of one revision stay together. Raise Compacted if
+        part of the history is gone.
         """
         if start_revision < self.oldest_watchable:
             raise Compacted
-        return read_changes(self.backend, start_revision, end_revision, limit)
+        return read_changes(self.backend, start_revision, end_revision, limit, enough_bytes)
 
     def is_large_revision(self, revision: int) -> bool:
         """Return whether a revision has more changes than one slice."""

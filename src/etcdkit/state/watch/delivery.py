@@ -6,7 +6,7 @@
 An outbox holds the responses since the caller last took them: those of one turn. Responses beyond its limit are not
 made: their watchers are detached and reported in `late`, to be synced on their own. If an outbox is empty, at least one
 watcher gets its response, however large it is, so every watcher advances. Bodies that join several events have a common
-limit, too: beyond it, watchers are synced on their own.
+limit, too, and so have previous values: beyond it, watchers are synced on their own.
 
 The header of a response with events has a revision up to which the watcher then has all events, because clients resume
 after it. That is the current revision only once the watcher has caught up.
@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from etcdkit.state.mvcc.change import Change
-from etcdkit.state.watch.event import ChangeSource, Unit, WatchEvent, encode_units
+from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, WatchEvent, encode_units, load_previous
 from etcdkit.state.watch.large_revision import LargeRevision
 from etcdkit.state.watch.response import Fanout, Item, encode_header
 from etcdkit.state.watch.watcher import Bucket, Stream, Watcher
@@ -31,6 +31,8 @@ OUTBOX_BYTES_MAX: Final = 4 << 20
 
 # Bodies that join several events are made for each watcher group: at most about this many bytes at a time.
 JOINED_BYTES_MAX: Final = 16 << 20
+# The previous values that one delivery loads for all watcher groups: at most about this many bytes.
+PREVIOUS_BYTES_MAX: Final = 16 << 20
 
 assert OUTBOX_BYTES_HIGH < OUTBOX_BYTES_MAX
 
@@ -89,34 +91,48 @@ class Delivery:
         """Send `changes` to the attached watchers of the streams in `batch`; None: all streams that are not slow."""
         last = changes[-1].revision if changes else 0
         head = self.header(last)
-        joined_bytes = 0
+        joined_bytes = previous_bytes = 0
         for watched, events in self._index.match(changes).items():
             # Copies, because watchers may be detached from the index during the loop.
             for bits, buckets in tuple(watched.variants.items()):
                 if joined_bytes > JOINED_BYTES_MAX and len(events) > 1:
                     self._defer(buckets, events[0].revision, batch)
                     continue
+                if bits & PREV_KV and len(changes) > 1:
+                    if not _has_receiver(buckets, batch):
+                        continue
+                    count = 0
+                    if previous_bytes <= PREVIOUS_BYTES_MAX:
+                        count, size = load_previous(events, bits, self._source, OUTBOX_BYTES_MAX)
+                        previous_bytes += size
+                    if count < len(events):
+                        units = self.encode(events[:count], bits)
+                        joined_bytes += sum([unit.size for unit in units])
+                        self._send_to_group(buckets, units, events[count].revision - 1, batch)
+                        self._defer(buckets, events[count].revision, batch)
+                        continue
                 units = encode_units(events, bits, self._source, self._fragment_bytes_max)
                 if not units:
                     continue
                 if len(events) > 1:
                     joined_bytes += sum([unit.size for unit in units])
-                if batch is None:
-                    if len(units) == 1 and len(units[0].pieces) == 1:
-                        self._send_response(buckets, units, head, last)
-                        continue
-                    for stream, bucket in tuple(buckets.items()):
-                        if not stream.is_slow:
-                            self._send(stream, bucket, units, last)
-                elif len(batch) <= len(buckets):
-                    for stream in batch:
-                        found = buckets.get(stream)
-                        if found is not None:
-                            self._send(stream, found, units, last)
+                if batch is None and len(units) == 1 and len(units[0].pieces) == 1:
+                    self._send_response(buckets, units, head, last)
                 else:
-                    for stream, bucket in tuple(buckets.items()):
-                        if stream in batch:
-                            self._send(stream, bucket, units, last)
+                    self._send_to_group(buckets, units, last, batch)
+
+    def _send_to_group(
+        self, buckets: dict[Stream, Bucket], units: list[Unit], last: int, batch: Collection[Stream] | None
+    ) -> None:
+        if batch is not None and len(batch) <= len(buckets):
+            for stream in batch:
+                found = buckets.get(stream)
+                if found is not None:
+                    self._send(stream, found, units, last)
+            return
+        for stream, bucket in tuple(buckets.items()):
+            if not stream.is_slow if batch is None else stream in batch:
+                self._send(stream, bucket, units, last)
 
     def begin_large(self, revision: int) -> LargeRevision:
         return LargeRevision(
@@ -135,7 +151,7 @@ class Delivery:
         for changes in slices:
             for watched, events in self._index.match(changes).items():
                 for bits, buckets in tuple(watched.variants.items()):
-                    if any(stream in batch for stream in buckets):
+                    if _has_receiver(buckets, batch):
                         groups[watched, bits] = None
                         yield from large.add_steps((watched, bits), events, bits)
             yield
@@ -143,10 +159,7 @@ class Delivery:
             buckets = watched.variants.get(bits, {})
             if (watched, bits) in large.postponed:
                 self._defer(buckets, revision, batch)
-            units = large.units((watched, bits))
-            for stream, bucket in tuple(buckets.items()):
-                if stream in batch:
-                    self._send(stream, bucket, units, revision)
+            self._send_to_group(buckets, large.units((watched, bits)), revision, batch)
 
     def _defer(self, buckets: dict[Stream, Bucket], first_revision: int, batch: Collection[Stream] | None) -> None:
         """Detach the watchers that would get these events now: they are synced on their own."""
@@ -239,3 +252,9 @@ class Delivery:
 
     def encode(self, events: list[WatchEvent], bits: int) -> list[Unit]:
         return encode_units(events, bits, self._source, self._fragment_bytes_max) if events else []
+
+
+def _has_receiver(buckets: dict[Stream, Bucket], batch: Collection[Stream] | None) -> bool:
+    if batch is not None:
+        return any(stream in batch for stream in buckets)
+    return any(not stream.is_slow for stream in buckets)

@@ -56,8 +56,13 @@ class ChangeSource(Protocol):
     def oldest_watchable(self) -> int:
         """The lower one of `compact_revision` and `watch_hold`."""
 
-    def changes_between(self, start_revision: int, end_revision: int, limit: int) -> tuple[Sequence[Change], int]:
-        """Return about `limit` changes of [start, end), in whole revisions, and the revision to continue from."""
+    def changes_between(
+        self, start_revision: int, end_revision: int, limit: int, enough_bytes: int
+    ) -> tuple[Sequence[Change], int]:
+        """Return about `limit` changes of [start, end), in whole revisions, and the revision to continue from.
+
+        The read also ends with the revision in which it reaches `enough_bytes`.
+        """
 
     def is_large_revision(self, revision: int) -> bool:
         """Return whether a revision should be read by `slices_of`."""
@@ -72,12 +77,13 @@ class ChangeSource(Protocol):
 class WatchEvent:
     """A change as watchers receive it. It is encoded at its first use."""
 
-    __slots__ = ("change", "revision", "skip_bit", "_plain", "_with_previous")
+    __slots__ = ("change", "revision", "skip_bit", "previous_bytes", "_plain", "_with_previous")
 
     def __init__(self, change: Change) -> None:
         self.change = change
         self.revision = change.revision
         self.skip_bit = NO_DELETE if change.is_delete else NO_PUT
+        self.previous_bytes = 0  # 0 until the previous value is loaded
         self._plain: Content | None = None
         self._with_previous: Content | None = None
 
@@ -91,7 +97,9 @@ class WatchEvent:
     def encode_with_previous(self, source: ChangeSource) -> Content:
         data = self._with_previous
         if data is None:
-            data = self._with_previous = self.change.encode_event(source.get_kv_at(self.change.key, self.revision - 1))
+            previous = source.get_kv_at(self.change.key, self.revision - 1)
+            self.previous_bytes = 0 if previous is None else len(previous)
+            data = self._with_previous = self.change.encode_event(previous)
         return data
 
 
@@ -135,6 +143,22 @@ class UnitBuilder:
 
     def finish(self, first_revision: int) -> Unit:
         return Unit([*self._fragments, self._rest.getvalue()], first_revision, self._event_count)
+
+
+def load_previous(events: list[WatchEvent], bits: int, source: ChangeSource, enough_bytes: int) -> tuple[int, int]:
+    """Load previous values, up to the end of the revision in which they reach `enough_bytes`.
+
+    A deletion of a few bytes can have a large one. Return the number of events, and the bytes that were newly loaded.
+    """
+    size = known_bytes = 0
+    for at, event in enumerate(events):
+        if size >= enough_bytes and event.revision != events[at - 1].revision:
+            return at, size - known_bytes
+        if not bits & event.skip_bit:
+            known_bytes += event.previous_bytes
+            event.encode_with_previous(source)
+            size += event.previous_bytes
+    return len(events), size - known_bytes
 
 
 def encode_units(events: list[WatchEvent], bits: int, source: ChangeSource, fragment_bytes_max: int) -> list[Unit]:

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from typing import Final
 
-from etcdkit.state.mvcc.answer import size_of
+from etcdkit.state.mvcc.answer import SLICE_BYTES, Content, size_of
 from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, UnitBuilder, WatchEvent
 
-# Events that are encoded between two yields: about 2 ms with their previous values.
+# Events that are encoded between two yields: about 2 ms with their previous values. Fewer if they are large.
 STEP_EVENTS: Final = 250
 
 
@@ -29,26 +29,29 @@ class LargeRevision:
         self._fragment_bytes_max = fragment_bytes_max
         self._room_bytes = bytes_max
         self._responses: dict[Hashable, UnitBuilder] = {}
-        self._step_events = 0
+        self._step_events = self._step_bytes = 0
 
     def add_steps(self, group: Hashable, events: list[WatchEvent], bits: int) -> Iterator[None]:
         """Encode the next events of a group, whose watchers have the options `bits`."""
-        for at in range(0, len(events), STEP_EVENTS):
-            if group in self.postponed:
+        chunks: list[Content] = []
+        for event in events:
+            if not chunks and group in self.postponed:
                 return
-            part = events[at : at + STEP_EVENTS]
-            self._add(group, part, bits)
-            self._step_events += len(part)
-            if self._step_events >= STEP_EVENTS:
-                self._step_events = 0
+            if not bits & event.skip_bit:
+                chunks.append(event.encode_with_previous(self._source) if bits & PREV_KV else event.encode())
+                self._step_bytes += len(event.change.kv_bytes) + event.previous_bytes
+            self._step_events += 1
+            if self._step_events >= STEP_EVENTS or self._step_bytes >= SLICE_BYTES:
+                self._add(group, chunks, bits)
+                chunks = []
+                self._step_events = self._step_bytes = 0
                 yield
+        self._add(group, chunks, bits)
 
-    def _add(self, group: Hashable, events: list[WatchEvent], bits: int) -> None:
-        events = [event for event in events if not bits & event.skip_bit]
-        if not events:
+    def _add(self, group: Hashable, chunks: list[Content], bits: int) -> None:
+        if not chunks:
             return
         response = self._responses.setdefault(group, UnitBuilder(bits, self._fragment_bytes_max))
-        chunks = [event.encode_with_previous(self._source) if bits & PREV_KV else event.encode() for event in events]
         response.add(chunks)
         if group != next(iter(self._responses)):
             self._room_bytes -= sum(map(size_of, chunks))

@@ -7,6 +7,8 @@ A step takes the first stream of the queue, and others with the same cursor; the
 and others whose cursor is in the range of revisions that is read for it. If they need more, they go to the end of their
 queue, so none starves; and since the first one always advances, all of them finish.
 
+A read of the store takes about as many bytes as an outbox does, because what is not sent must be read again.
+
 A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile.
 
 Nothing is read above `Delivery.revision`: newer changes come with the next notify.
@@ -26,7 +28,7 @@ from etcdkit.state.mvcc.change import Change
 from etcdkit.state.watch.backlog import Backlog
 from etcdkit.state.watch.change_list import SortedKeys, cut_at_revision
 from etcdkit.state.watch.delivery import OUTBOX_BYTES_HIGH, OUTBOX_BYTES_MAX, Delivery
-from etcdkit.state.watch.event import ChangeSource, Unit
+from etcdkit.state.watch.event import PREV_KV, ChangeSource, Unit, WatchEvent, load_previous
 from etcdkit.state.watch.response import CANCELED, encode_compact_revision
 from etcdkit.state.watch.watcher import ATTACHED, GONE, UNSYNCED, Stream, Watcher
 from etcdkit.state.watch.watcher_group import WatcherGroup
@@ -36,11 +38,9 @@ SYNC_WATCHERS_MAX: Final = 512
 SYNC_REVISIONS_MAX: Final = 1000
 # The most that one step puts into all outboxes together, so that it takes milliseconds.
 STEP_BYTES_MAX: Final = 16 << 20
-# One read of history ends here, after a whole revision; it has at least one revision.
+# One step reads about this much history for watchers, in whole revisions.
 READ_BYTES_MAX: Final = 4 << 20
 READ_CHANGES_MAX: Final = 1000
-# The first read is a short one: it shows how large the changes are.
-FIRST_READ_CHANGES: Final = 64
 # Changes are delivered in parts of at least this size, even if a stream has thousands of watchers.
 PART_BYTES_MIN: Final = 4096
 
@@ -59,7 +59,6 @@ class UnsyncedWatchers:
         # Invariant: the first `unsent_revisions` of them are for new revisions; the others for old ones.
         self._jobs: deque[Iterator[None]] = deque()
         self.unsent_revisions = 0
-        self._read_changes = FIRST_READ_CHANGES
         self.widest = 1  # the largest number of watchers on one stream, now or recently
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
 
@@ -235,7 +234,8 @@ class UnsyncedWatchers:
                 stream.is_queued = True
             self._jobs.append(self._streams_job(batch, cursor))
             return
-        changes, last = self._read(cursor, self.part_bytes_max)
+        # The last quarter is room for the revision that ends the read.
+        changes, last = self._read(cursor, enough_bytes=3 * self.part_bytes_max // 4, bytes_max=self.part_bytes_max)
         self._delivery.deliver(changes, batch)
         for stream in batch:
             stream.cursor = last + 1
@@ -253,7 +253,22 @@ class UnsyncedWatchers:
     # -- watchers
 
     def step_watchers(self) -> None:
-        """Advance the first watcher of the queue, and others whose cursor is in the revisions that are read for it."""
+        """Advance watchers. Large values make a read short, so it is repeated while few of them are sent."""
+        count = read_bytes = put_bytes = 0
+        while count < READ_CHANGES_MAX and read_bytes < READ_BYTES_MAX and put_bytes < OUTBOX_BYTES_HIGH:
+            changes, made_bytes = self._advance_watchers()
+            size = sum([len(change.kv_bytes) for change in changes])
+            if size < OUTBOX_BYTES_HIGH // 2:
+                return
+            count += len(changes)
+            read_bytes += size
+            put_bytes += made_bytes
+
+    def _advance_watchers(self) -> tuple[Sequence[Change], int]:
+        """Advance the first watcher of the queue, and others whose cursor is in the revisions that are read for it.
+
+        Return the changes that were read, and the bytes of the responses.
+        """
         members: list[Watcher] = []
         changes: Sequence[Change] = ()
         first = last = 0
@@ -263,9 +278,11 @@ class UnsyncedWatchers:
             if not self._is_ready(watcher):
                 continue
             if not members:
-                first = watcher.cursor
+                first = last = watcher.cursor
                 is_large = self._source.is_large_revision(first)
-                changes, last = ([], first) if is_large else self._read(first, READ_BYTES_MAX)
+                if not is_large:
+                    enough_bytes = OUTBOX_BYTES_HIGH // 2 if watcher.bits & PREV_KV else OUTBOX_BYTES_HIGH
+                    changes, last = self._read(first, enough_bytes=enough_bytes, bytes_max=READ_BYTES_MAX)
             if first <= watcher.cursor <= last:
                 members.append(watcher)
             else:
@@ -275,7 +292,8 @@ class UnsyncedWatchers:
         elif is_large:
             self._jobs.append(self._watchers_job(members, first))
         elif members:
-            self._move_watchers(members, changes, last)
+            return changes, self._move_watchers(members, changes, last)
+        return changes, 0
 
     def _is_ready(self, watcher: Watcher) -> bool:
         """Return whether the watcher can get events now. If not, it is queued again, attached, canceled or dropped."""
@@ -295,27 +313,40 @@ class UnsyncedWatchers:
             return True
         return False
 
-    def _move_watchers(self, members: list[Watcher], changes: Sequence[Change], last: int) -> None:
+    def _move_watchers(self, members: list[Watcher], changes: Sequence[Change], last: int) -> int:
         by_key = SortedKeys(changes)
-        made: dict[tuple[bytes, bytes | None, int, int], list[Unit]] = {}
+        made: dict[tuple[bytes, bytes | None, int, int], tuple[list[Unit], int]] = {}
         put_bytes = 0
         for watcher in members:
             if put_bytes > STEP_BYTES_MAX:
                 self._watchers.append(watcher)
                 continue
             what = (watcher.key, watcher.range_end, watcher.bits, watcher.cursor)
-            units = made.get(what)
-            if units is None:
+            if what not in made:
                 events = by_key.select(watcher.key, watcher.range_end, watcher.cursor)
-                units = made[what] = self._delivery.encode(events, watcher.bits)
+                if events and watcher.stream.outbox_bytes >= OUTBOX_BYTES_HIGH:  # they would be encoded in vain
+                    watcher.cursor = events[0].revision
+                    self._watchers.append(watcher)
+                    continue
+                made[what] = self._encode(events, watcher.bits, last)
+            units, reached = made[what]
             before = watcher.stream.outbox_bytes
-            rest = self._delivery.send_to(watcher, units, last)
+            rest = self._delivery.send_to(watcher, units, reached)
             put_bytes += watcher.stream.outbox_bytes - before + (0 if rest is None else rest.size)
-            watcher.cursor = last + 1 if rest is None else rest.first_revision
+            watcher.cursor = reached + 1 if rest is None else rest.first_revision
             if watcher.cursor > self._delivery.revision:
                 self._finish(watcher)
             else:
                 self._watchers.append(watcher)
+        return put_bytes
+
+    def _encode(self, events: list[WatchEvent], bits: int, last: int) -> tuple[list[Unit], int]:
+        """Return units, and the last revision that they cover: below `last` if previous values fill an outbox."""
+        if bits & PREV_KV:
+            count, _ = load_previous(events, bits, self._source, OUTBOX_BYTES_HIGH)
+            if count < len(events):
+                return self._delivery.encode(events[:count], bits), events[count].revision - 1
+        return self._delivery.encode(events, bits), last
 
     def _finish(self, watcher: Watcher) -> None:
         """The watcher has all events: from now on it gets new ones together with its stream."""
@@ -340,20 +371,15 @@ class UnsyncedWatchers:
 
     # -- history
 
-    def _read(self, first: int, bytes_max: int) -> tuple[list[Change], int]:
-        """Return changes from `first` on, and the last revision that they cover."""
+    def _read(self, first: int, *, enough_bytes: int, bytes_max: int) -> tuple[list[Change], int]:
+        """Return changes from `first` on, and the last revision that they cover. `enough_bytes` is for the store."""
         if self._backlog.holds(first):
             last = min(first + SYNC_REVISIONS_MAX - 1, self._delivery.revision)
             changes = self._backlog.read(first, last)
         else:
             end = min(first + SYNC_REVISIONS_MAX, self._delivery.revision + 1)
-            found, next_revision = self._source.changes_between(first, end, self._read_changes)
+            found, next_revision = self._source.changes_between(first, end, READ_CHANGES_MAX, enough_bytes)
             changes, last = list(found), next_revision - 1
-            size = sum(len(change.kv_bytes) for change in changes)
-            if size > READ_BYTES_MAX:
-                self._read_changes = max(self._read_changes // 2, 1)
-            else:
-                self._read_changes = min(self._read_changes * 2, READ_CHANGES_MAX)
         if changes:
             stop = cut_at_revision(changes, 0, bytes_max)
             if stop < len(changes):

@@ -46,7 +46,9 @@ class BucketStore(Protocol):
     def get_records(self, records: Sequence[bytes], /) -> list[bytes | None]:
         """Return the values of the first of `records`: at least one, and as many as one turn may read."""
 
-    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]: ...
+    def scan(
+        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+    ) -> list[Item]: ...
 
     def open_view(self) -> View: ...
 

@@ -1,4 +1,4 @@
-"""Chunks of items: the two loops that run for each record when a whole store is read. They are compiled."""
+"""Chunks of items: the loops that run for each record of a scan. They are compiled."""
 
 from __future__ import annotations
 
@@ -20,6 +20,20 @@ def take_chunk(items: Iterator[Any], size: int) -> list[tuple[bytes, bytes]]:
         if len(chunk) == size or chunk_bytes >= CHUNK_BYTES:
             break
     return chunk
+
+
+def collect_items(chunks: Iterator[list[Any]], limit: int, enough_bytes: int) -> list[tuple[bytes, bytes]]:
+    """Return the items of the chunks, until there are `limit`, or their values have `enough_bytes`. 0 is no limit."""
+    items: list[Any] = []
+    size = 0
+    for chunk in chunks:
+        for item in chunk:
+            items.append(item)
+            value: bytes = item[1]
+            size += len(value)
+            if len(items) == limit or 0 < enough_bytes <= size:
+                return items
+    return items
 
 
 def join_chunk(chunk: list[tuple[bytes, bytes]]) -> bytes:

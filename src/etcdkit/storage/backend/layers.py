@@ -25,11 +25,12 @@ from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
 from etcdkit.storage.backend.cache import SHARED_BYTES_MIN, ValueCache
 from etcdkit.storage.backend.checksums.verifier import Verifier
+from etcdkit.storage.backend.chunks import collect_items
 from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.jobs.runner import JobError
-from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, collect_items, iterate_merged
+from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, iterate_merged
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.view import BackendView
 from etcdkit.storage.backend.worker import Worker
@@ -179,14 +180,19 @@ class Layers:
             self._poison(error)
         return values
 
-    def scan(self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
-        """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all)."""
+    def scan(
+        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+    ) -> list[Item]:
+        """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all).
+
+        The scan also ends with the item at which the values reach `enough_bytes`, unless that is 0.
+        """
         overlay = items_between(self._frozen[bucket], start, end)
         overlay.update(items_between(self._live[bucket], start, end))
         size = min(limit or CHUNK_ITEMS, CHUNK_ITEMS)
         chunks = iterate_merged(self._reader, overlay, self._appended.parts, bucket, start, end, size)
         try:
-            return collect_items(chunks, limit)
+            return collect_items(chunks, limit, enough_bytes)
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
 

@@ -95,6 +95,8 @@ class BackendReader:
 
     def _iterate_forward(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
         verifier = None if self.verifier is None else RangeVerifier(self.verifier, bucket, start)
+        if verifier is not None and end is not None and verifier.proves_empty(end):
+            return  # the next value may be large
         with self.txn.cursor(self.dbs[bucket]) as cursor:
             items = cursor.iternext(True, True) if cursor.set_range(start) else iter(())
             while chunk := take_chunk(items, size):
@@ -108,16 +110,6 @@ class BackendReader:
                 yield chunk
         if verifier is not None:
             verifier.verify_end()
-
-
-def collect_items(chunks: Iterator[list[Item]], limit: int) -> list[Item]:
-    """Return the items of the chunks in one list, `limit` at most (0: all)."""
-    items: list[Item] = []
-    for chunk in chunks:
-        items += chunk
-        if limit and len(items) >= limit:
-            return items[:limit]
-    return items
 
 
 def iterate_merged(

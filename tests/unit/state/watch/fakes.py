@@ -71,10 +71,19 @@ class FakeStore:
                 return kv
         return None
 
-    def changes_between(self, start_revision: int, end_revision: int, limit: int = 1000) -> tuple[list[Change], int]:
+    def changes_between(
+        self, start_revision: int, end_revision: int, limit: int, enough_bytes: int
+    ) -> tuple[list[Change], int]:
         assert self.oldest_watchable <= start_revision < end_revision <= self.current_revision + 1
         self.reads += 1
         changes = [change for change in self.history if start_revision <= change.revision < end_revision]
+        size = 0
+        for change in changes:
+            size += len(change.kv_bytes)
+            if size >= enough_bytes:
+                end_revision = change.revision + 1
+                break
+        changes = [change for change in changes if change.revision < end_revision]
         if len(changes) <= limit:
             return changes, end_revision
         stop = changes[limit].revision

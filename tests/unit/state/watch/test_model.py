@@ -327,6 +327,8 @@ def draw_operation(rng: random.Random) -> tuple[Any, ...]:
 def test_long_histories(seed: int, joined_bytes_max: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Long scripts, in which streams fall far behind and watchers come late; or are put off at every chance."""
     monkeypatch.setattr(delivery, "JOINED_BYTES_MAX", joined_bytes_max)
+    if seed % 2:
+        monkeypatch.setattr(delivery, "PREVIOUS_BYTES_MAX", 0)
     rng = random.Random(seed)
     model = Model()
     model.harness.store.slice_kvs = (1, 2, SLICE_KVS)[seed % 3]

@@ -621,7 +621,7 @@ def test_large_values_reach_the_transport_without_a_copy() -> None:
 
 def test_the_headers_of_a_catch_up_are_never_ahead_of_its_events():
     harness = Harness()
-    for _ in range(100):
+    for _ in range(1100):
         harness.store.put(b"a")
     harness.store.put(b"other")
     stream = harness.open()
@@ -629,4 +629,7 @@ def test_the_headers_of_a_catch_up_are_never_ahead_of_its_events():
     harness.settle()
 
     _, *responses = harness.hear(stream)
-    assert [(each.header.revision, each.events[-1].kv.mod_revision) for each in responses] == [(65, 65), (102, 101)]
+    assert [(each.header.revision, each.events[-1].kv.mod_revision) for each in responses] == [
+        (1001, 1001),
+        (1102, 1101),
+    ]

@@ -121,11 +121,17 @@ class RangeVerifier:
         self._verifier = verifier
         self._bucket = bucket
         self._block = verifier.read_block(bucket, start)
-        skipped = bisect_left(verifier.read_keys(self._block), start)
+        keys = verifier.read_keys(self._block)
+        skipped = bisect_left(keys, start)
+        self._first_key = keys[skipped] if skipped < len(keys) else None
         self._expected = self._block.checksums[skipped * CHECKSUM_BYTES :]
         self._is_from_first_block = not self._block.first
         self._total = Total()
         self._total.add(self._block)
+
+    def proves_empty(self, end: bytes) -> bool:
+        """Return whether the verified keys of the first block show that [start, end) has no record."""
+        return self._first_key is not None and self._first_key >= end
 
     def verify(self, items: list[tuple[bytes, bytes]]) -> None:
         """Verify the next records."""

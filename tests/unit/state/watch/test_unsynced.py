@@ -1,0 +1,124 @@
+"""Watches over large values: each step loads a bounded number of bytes, and few are loaded in vain."""
+
+import random
+import tracemalloc
+
+import pytest
+
+from etcdkit.pb.rpc_pb2 import WatchCreateRequest
+from etcdkit.state.watch.watchable_store import WatchableStore
+from etcdkit.storage.backend import reader
+from tests.unit.state.mvcc.store_on_disk import open_store
+from tests.unit.state.watch.fakes import Harness
+
+VALUE = bytes(600_000)
+KEYS = [b"k%02d" % number for number in range(40)]
+
+
+@pytest.mark.parametrize(("key", "events", "steps_max"), [(b"large", 40, 20), (b"other", 0, 5)])
+def test_a_watch_loads_each_value_once_and_few_at_a_time(tmp_path, monkeypatch, key, events, steps_max):
+    take_chunk, loaded = reader.take_chunk, []
+
+    def count_chunk(items, size):
+        chunk = take_chunk(items, size)
+        loaded.extend(record for record, _ in chunk)
+        return chunk
+
+    with open_store(tmp_path) as store:
+        for _ in range(40):
+            store.put(b"large", VALUE)
+    with open_store(tmp_path) as store:
+        monkeypatch.setattr(reader, "take_chunk", count_chunk)
+        watches = WatchableStore(
+            store,
+            cluster_id=1,
+            member_id=1,
+            fragment_bytes_max=2 << 20,
+            progress_interval_seconds=600.0,
+            random=random.Random(1),
+            get_term=lambda: 1,
+        )
+        watches.create(watches.open_stream(), WatchCreateRequest(key=key, start_revision=2))
+        tracemalloc.start()
+        try:
+            for _ in range(steps_max):
+                watches.sync_step()
+                watches.take_output()
+            _, peak_bytes = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+
+        assert peak_bytes < 4 << 20
+        assert (watches.has_work, watches.events_sent, len(loaded)) == (False, events, 40)
+
+
+def count_previous_values(harness):
+    """Settle the watches; return how many previous values each step has loaded."""
+    get_kv_at, counts = harness.store.get_kv_at, [0]
+
+    def count(key, revision):
+        counts[-1] += 1
+        return get_kv_at(key, revision)
+
+    harness.store.get_kv_at = count
+    harness.notify()
+    harness.take()
+    while harness.watches.has_work:
+        assert len(counts) < 200
+        counts.append(0)
+        harness.watches.sync_step()
+        harness.take()
+    harness.watches.check_invariants()
+    return counts
+
+
+@pytest.mark.parametrize("kind", ["up to date", "blocked", "late", "one large revision"])
+def test_small_deletions_load_few_large_previous_values_at_a_time(kind):
+    harness = Harness()
+    harness.store.write(dict.fromkeys(KEYS, VALUE))
+    stream = harness.open()
+    if kind != "late":
+        harness.create(stream, b"k", b"l", prev_kv=True)
+    if kind == "blocked":
+        harness.watches.block(stream)
+        harness.watches.unblock(stream)
+    if kind == "one large revision":
+        harness.store.slice_kvs = 30
+        harness.store.write({}, KEYS)
+    for key in KEYS:
+        harness.store.delete(key)
+    if kind == "late":
+        harness.create(stream, b"k", b"l", prev_kv=True, start_revision=3)
+
+    counts = count_previous_values(harness)
+
+    assert max(counts) <= 7 and sum(counts) <= len(KEYS) + 1
+    _, *responses = harness.hear(stream)
+    assert [event.kv.key for it in responses for event in it.events if event.prev_kv.value == VALUE] == KEYS
+    assert [it.header.revision for it in responses] == [it.events[-1].kv.mod_revision for it in responses]
+
+
+def test_watchers_of_different_keys_share_a_limit_for_previous_values():
+    harness = Harness()
+    harness.store.write(dict.fromkeys(KEYS, VALUE))
+    streams = {key: harness.open() for key in KEYS}
+    for key, stream in streams.items():
+        harness.create(stream, key, prev_kv=True)
+    for key in KEYS:
+        harness.store.delete(key)
+
+    assert count_previous_values(harness) == [28, 12]
+    for key, stream in streams.items():
+        assert [event.prev_kv.key for it in harness.hear(stream) for event in it.events] == [key]
+
+
+def test_a_previous_value_counts_once_for_all_ranges_that_have_it():
+    harness = Harness()
+    harness.store.put(b"a", VALUE)
+    for key in KEYS:
+        harness.create(harness.open(), b"a", key, prev_kv=True)
+    harness.store.delete(b"a")
+    harness.store.put(b"z")
+
+    assert count_previous_values(harness) == [1]
+    assert harness.watches.events_sent == len(KEYS)
