@@ -38,6 +38,8 @@ def find_memory_limit(process: Path = Path("/proc/self")) -> int | None:
     elif "" in groups:
         for folder in _list_folders(groups[""], mounts, "cgroup2 "):
             limits.append(_read(folder / "memory.max"))
+            # Above this one, the kernel throttles the process. It is systemd's MemoryHigh.
+            limits.append(_read(folder / "memory.high"))
     return min((int(text) for text in limits if text.isdecimal() and int(text) < UNLIMITED_BYTES), default=None)
 
 
