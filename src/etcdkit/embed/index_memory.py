@@ -12,6 +12,7 @@ import sys
 from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.server.server import Server
 from etcdkit.state.mvcc.index import SHARDS, Shard
 
@@ -19,8 +20,6 @@ from etcdkit.state.mvcc.index import SHARDS, Shard
 KEY_OVERHEAD_BYTES: Final = 105
 # One shard is measured at a time, which takes a few milliseconds with a million keys.
 SHARD_PAUSE_SECONDS: Final = 0.5
-# The interpreter, its libraries, and one child process.
-FIXED_BYTES: Final = 80 << 20
 # The warning ends below this share of the limit, so that each compaction does not cause a new one.
 RECOVERED_SHARE: Final = 0.9
 TOO_LITTLE: Final = (
@@ -41,14 +40,13 @@ class Headroom:
     def __init__(self, log: logging.Logger, *, limit_bytes: int | None, budget_bytes: int) -> None:
         self._log = log
         self._limit_bytes = limit_bytes
-        self._budget_bytes = budget_bytes
+        self._plan = MemoryPlan(budget_bytes)
         self._is_short = False
 
     def update(self, index_bytes: int) -> None:
         if self._limit_bytes is None:
             return
-        # The Raft log and the copies of requests in progress take about another budget.
-        needed_bytes = FIXED_BYTES + index_bytes + 2 * self._budget_bytes
+        needed_bytes = self._plan.expected_peak_bytes + index_bytes
         figures = {"key_index_bytes": index_bytes, "needed_bytes": needed_bytes, "limit_bytes": self._limit_bytes}
         if not self._is_short and needed_bytes > self._limit_bytes:
             self._is_short = True

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from etcdkit.base.log import Duration, log_error, log_info, log_warn
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.embed.bootstrap_defrag import maybe_defragment
 from etcdkit.embed.settings.config import PEER_URL_DEFAULT, V2_NOT_YET, V2_SKIP_CHECK, Config
 from etcdkit.embed.settings.errors import StartError
@@ -17,7 +18,6 @@ from etcdkit.server.datadir.decide import Plan
 from etcdkit.state.members import Member
 from etcdkit.state.v2store.store import CLUSTER_NAMESPACE
 from etcdkit.storage.backend import Backend
-from etcdkit.storage.backend.committer import CONGESTED_BYTES
 from etcdkit.storage.backend.map_size import MAP_BYTES
 from etcdkit.storage.backend.store_version import StoreFolder
 
@@ -29,8 +29,7 @@ def open_backend(config: Config, plan: Plan, log: logging.Logger, wake: Callable
         StoreFolder(plan.facts.data_dir.db, is_checked=True),
         batch_interval_seconds=config.batch_interval_seconds,
         batch_limit=config.batch_limit,
-        # Three times this size can be in memory: the live buffer, the frozen one, and LMDB's changed pages.
-        congested_bytes=min(CONGESTED_BYTES, config.budget_bytes // 4),
+        congested_bytes=MemoryPlan(config.budget_bytes).write_buffer_bytes,
         map_size=2 * max(config.quota_backend_bytes, 0) or MAP_BYTES,
         wake=wake,
     )

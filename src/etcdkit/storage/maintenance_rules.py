@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdkit.base.disk_space import RESERVE_BYTES, check_room, free_bytes, reserve_for
+from etcdkit.base.memory_plan import CLIENT_SNAPSHOTS_MAX
 
 # -- which tasks run together
 
@@ -29,7 +30,7 @@ AT_ONCE_MAX: Final = {
     Task.COMPACTION: 1,
     Task.DEFRAGMENTATION: 1,
     # A snapshot needs a process until it is received. Slow clients must not delay a peer, so each kind has its own.
-    Task.CLIENT_SNAPSHOT: 4,
+    Task.CLIENT_SNAPSHOT: CLIENT_SNAPSHOTS_MAX,
     Task.FOLLOWER_SNAPSHOT: 2,
     Task.REPAIR_SNAPSHOT: 1,
     # Each has a read transaction, and there are only store_version.READERS_MAX in all.

@@ -19,6 +19,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from etcdkit.base.log import log_warn
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.raft.sizes import payload_size
 from etcdkit.raft.storage import MemoryStorage
@@ -27,12 +28,6 @@ from etcdkit.server.settings import CATCHUP_ENTRIES_DEFAULT
 # The log is compacted after so many entries (upstream's memorySnapshotCount), or so many bytes.
 STEP_ENTRIES: Final = 100
 STEP_BYTES: Final = 2 << 20
-# The default number of catch-up entries fits if they have 13 kB on average. It grows with the flag.
-CATCHUP_BYTES: Final = 64 << 20
-# With a small memory budget, they get only this share of it.
-CATCHUP_BUDGET_SHARE: Final = 1 / 8
-# The limit for a connected follower, as a multiple of that: about a second of the largest writes.
-FOLLOWER_FACTOR: Final = 4
 # The memory of an entry without its data: the object, its numbers, the head of its bytes.
 ENTRY_BYTES: Final = 150
 # Removed entries that are freed in one turn: 5,000 large transactions at once took 140 ms.
@@ -68,9 +63,10 @@ class LogCompactor:
         """
         self._storage = storage
         self._catchup_entries = catchup_entries
-        usual_bytes = max(STEP_BYTES, min(CATCHUP_BYTES, int(CATCHUP_BUDGET_SHARE * budget_bytes)))
-        self._catchup_bytes = max(usual_bytes, usual_bytes * catchup_entries // CATCHUP_ENTRIES_DEFAULT)
-        self._transfer_bytes = max(budget_bytes, FOLLOWER_FACTOR * self._catchup_bytes)
+        plan = MemoryPlan(budget_bytes, catchup_factor=catchup_entries / CATCHUP_ENTRIES_DEFAULT)
+        self._catchup_bytes = plan.catchup_log_bytes
+        self._follower_bytes = plan.follower_log_bytes
+        self._transfer_bytes = plan.transfer_log_bytes
         self._log = log
         self._follower_indexes = follower_indexes
         self._is_log_needed = is_log_needed
@@ -130,7 +126,7 @@ class LogCompactor:
         # A follower that is behind the whole log gets a snapshot anyway.
         slowest = min((needed for needed in self._follower_indexes() if needed >= offset), default=index)
         if slowest < index:
-            index = max(slowest, self._index_within(FOLLOWER_FACTOR * self._catchup_bytes))
+            index = max(slowest, self._index_within(self._follower_bytes))
         self._describe_state(applied_index, conf_state)
         self._maybe_compact(index)
 
@@ -150,7 +146,7 @@ class LogCompactor:
         if index < self._storage.first_index():
             return True
         size = self.total_bytes - self._marks[0].total_bytes
-        if not is_forced and self._is_log_needed(index, size <= FOLLOWER_FACTOR * self._catchup_bytes):
+        if not is_forced and self._is_log_needed(index, size <= self._follower_bytes):
             if size <= self._transfer_bytes:
                 return False
             log_warn(

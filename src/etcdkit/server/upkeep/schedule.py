@@ -12,13 +12,11 @@ from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
 from etcdkit.base.memory_limit import BUDGET_BYTES_WITHOUT_LIMIT
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.maintenance_rules import AT_ONCE_MAX, EXCLUSIVE, MAP_READERS, Task
 
 MAP_POLL_SECONDS: Final = 0.02
-# Each snapshot has a child process. With a small budget, fewer run for clients. One paused backup must not stop all.
-CHILD_BYTES: Final = 32 << 20
-CLIENT_SNAPSHOTS_MIN: Final = 2
 
 
 class TaskSchedule:
@@ -27,8 +25,7 @@ class TaskSchedule:
     def __init__(self, backend: ServerBackend, budget_bytes: int = BUDGET_BYTES_WITHOUT_LIMIT) -> None:
         self._backend = backend
         self._slots = {task: asyncio.Semaphore(AT_ONCE_MAX[task]) for task in Task}
-        snapshots = min(max(budget_bytes // CHILD_BYTES, CLIENT_SNAPSHOTS_MIN), AT_ONCE_MAX[Task.CLIENT_SNAPSHOT])
-        self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(snapshots)
+        self._slots[Task.CLIENT_SNAPSHOT] = asyncio.Semaphore(MemoryPlan(budget_bytes).client_snapshots)
         self._exclusive = asyncio.Lock()
         self._counts: Counter[Task] = Counter()
 

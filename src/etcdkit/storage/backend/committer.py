@@ -14,6 +14,7 @@ from collections import deque
 from typing import Final
 
 from etcdkit.base.invariant import InvariantError
+from etcdkit.base.memory_plan import WRITE_BUFFER_BYTES_MAX
 from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.jobs.journal import Journal
 from etcdkit.storage.backend.jobs.runner import Job, Jobs
@@ -23,7 +24,7 @@ from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.worker import Worker
 
 # If a commit is in flight and the live buffer has this size, apply must pause: this limits the memory.
-CONGESTED_BYTES: Final = 64 * 1024 * 1024
+CONGESTED_BYTES: Final = WRITE_BUFFER_BYTES_MAX
 # A buffer with this share of that size is frozen at once: this limits the size of one commit.
 FREEZE_SHARE: Final = 0.25
 # Ten commits a second: enough for several minutes between two scrapes of the metrics.

@@ -10,43 +10,41 @@
 
 A call waits only for a pool below those that it holds, so the pools cannot deadlock. And a flood of one kind does not
 stop the others. Raft, peer traffic and the member's own proposals have no account, and never wait.
+
+The sizes come from base/memory_plan.py.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
+from etcdkit.base.memory_plan import MemoryPlan
 from etcdkit.transport.flow.pool import Account, CallSoon, Pool
 from etcdkit.transport.flow.sizes import RESPONSE_BYTES_MAX
 from etcdkit.transport.flow.stalls import Stalls
 
 # What each connection may hold of a pool, even if that is full.
 MINIMUM_BYTES: Final = 32 * 1024
-# More writes in flight add only latency. These are at most 4,096 entries.
-PROPOSAL_BYTES_MAX: Final = 8 << 20
-# The response to a write cannot wait. Kubernetes' API server has up to 200 writes in flight, and each one that meets a
-# conflict returns a value of up to 1.5 MiB. These must pass from a budget of 128 MiB on.
-CONFLICT_BYTES: Final = 320 << 20
 
 
 class Budget:
     """The pools of one member or proxy."""
 
     def __init__(self, total_bytes: int, call_soon: CallSoon) -> None:
-        def make_pool(kind: str, limit_bytes: int, minimum_bytes: int) -> Pool:
-            return Pool(kind, limit_bytes, call_soon, minimum_bytes=minimum_bytes, overdraft_bytes=total_bytes)
+        plan = MemoryPlan(total_bytes)
 
-        part = total_bytes // 16
+        def make_pool(kind: str, minimum_bytes: int) -> Pool:
+            limit_bytes, overdraft_bytes = plan.pool_bytes[kind], plan.overdraft_bytes(kind)
+            return Pool(kind, limit_bytes, call_soon, minimum_bytes=minimum_bytes, overdraft_bytes=overdraft_bytes)
+
         self.total_bytes: Final = total_bytes
-        self.calls: Final = make_pool("calls", 2 * part, MINIMUM_BYTES)
-        self.uploads: Final = make_pool("uploads", 3 * part, MINIMUM_BYTES)
-        self.proposals: Final = make_pool("proposals", min(part, PROPOSAL_BYTES_MAX), 0)
-        self.responses: Final = make_pool("responses", 2 * part, MINIMUM_BYTES)
-        self.responses.overdraft_bytes = max(total_bytes, min(5 * total_bytes // 2, CONFLICT_BYTES))
-        self.lists: Final = make_pool("lists", 6 * part, MINIMUM_BYTES)
-        self.streams: Final = make_pool("streams", 2 * part, MINIMUM_BYTES)
-        # For the recent events of slow watches. They alone must not make the pool tight: those watches need a grant.
-        self.backlog_bytes_max: Final = self.streams.limit_bytes // 4
+        self.calls: Final = make_pool("calls", MINIMUM_BYTES)
+        self.uploads: Final = make_pool("uploads", MINIMUM_BYTES)
+        self.proposals: Final = make_pool("proposals", 0)
+        self.responses: Final = make_pool("responses", MINIMUM_BYTES)
+        self.lists: Final = make_pool("lists", MINIMUM_BYTES)
+        self.streams: Final = make_pool("streams", MINIMUM_BYTES)
+        self.backlog_bytes_max: Final = plan.watch_backlog_bytes
         self.pools: Final = [self.calls, self.uploads, self.proposals, self.responses, self.lists, self.streams]
         self.stalls: Final = Stalls([self.uploads, self.responses, self.lists, self.streams])
         # For calls whose connection is not known.

@@ -1,0 +1,64 @@
+"""The sizes that follow from the memory budget, their sum, and the manual's tables of them."""
+
+from fractions import Fraction
+from pathlib import Path
+
+import pytest
+
+from etcdkit.base.memory_limit import default_budget_bytes
+from etcdkit.base.memory_plan import CHILD_BYTES, FIXED_BYTES, MemoryPlan
+from etcdkit.server.requests.password_queue import WAITING_BYTES_MAX
+from etcdkit.storage.backend.cache import VERSION_BYTES_MAX
+
+MIB = 1 << 20
+DOCS = Path(__file__).parents[3] / "docs"
+
+
+@pytest.mark.parametrize("budget_bytes", [16 * MIB, 100_000_007, 128 * MIB, 8192 * MIB])
+def test_the_pools_fit_into_the_budget(budget_bytes):
+    assert 0.93 * budget_bytes < sum(MemoryPlan(budget_bytes).pool_bytes.values()) <= budget_bytes
+
+
+@pytest.mark.parametrize(("factor", "expected_mib"), [(0.1, [16, 64, 128]), (4, [64, 256, 256])])
+def test_the_catchup_flag_only_raises_the_limits_of_the_log(factor, expected_mib):
+    plan = MemoryPlan(128 * MIB, catchup_factor=factor)
+    sizes = [plan.catchup_log_bytes, plan.follower_log_bytes, plan.transfer_log_bytes]
+    assert [size / MIB for size in sizes] == expected_mib
+
+
+def add_up(plan):
+    peaks = {
+        "the interpreter and one child process": FIXED_BYTES,
+        "six pools": sum(plan.pool_bytes.values()),
+        "overdrafts of `calls`, `responses` and `lists`": sum(
+            map(plan.overdraft_bytes, ["calls", "responses", "lists"])
+        ),
+        "the Raft log during a snapshot transfer": plan.transfer_log_bytes,
+        "write buffers and changed pages": 3 * plan.write_buffer_bytes,
+        "snapshots for clients": plan.client_snapshots * CHILD_BYTES,
+        "waiting logins and the value cache": WAITING_BYTES_MAX + 2 * VERSION_BYTES_MAX,
+    }
+    return {**peaks, "sum": sum(peaks.values()), "expected peak": plan.expected_peak_bytes}
+
+
+def test_the_manual_has_the_sum_of_all_parts():
+    columns = [add_up(MemoryPlan(default_budget_bytes(limit_mib * MIB))) for limit_mib in (128, 512, 4096)]
+    rows = [" | ".join([name, *(f"{column[name] // MIB:,}" for column in columns)]) for name in columns[0]]
+    table = "".join(f"| {row} |\n" for row in rows)
+
+    assert table in (DOCS / "internals/design.md").read_text(), f"the rows should be:\n{table}"
+
+
+def test_the_manual_has_the_shares_of_the_plan():
+    manual = "".join(page.read_text() for page in DOCS.rglob("*.md"))
+    small, large = MemoryPlan(16 * MIB), MemoryPlan(8192 * MIB)
+    rows = [f"| `{pool}` | {size // MIB}/16" for pool, size in small.pool_bytes.items()]
+    for text, name in [
+        ("applied Raft entries", "catchup_log_bytes"),
+        ("follower lags", "follower_log_bytes"),
+        ("write buffers", "write_buffer_bytes"),
+    ]:
+        share = Fraction(getattr(small, name), small.budget_bytes)
+        rows.append(f"{text} | {share} | {getattr(large, name) // MIB} MiB |")
+
+    assert [row for row in rows if row not in manual] == []
