@@ -13,8 +13,10 @@ Ranges are checked as the client sent them. Upstream: etcdserver/apply_auth.go.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final
 
+from etcdkit.base.errors import PermissionDenied
 from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.lease.lessor import Lessor
@@ -83,15 +85,27 @@ class Permissions:
         """Raise as `check_request` if the caller may not write all keys of a lease. A missing lease has none."""
         auth = self.auth
         if auth.is_enabled and not auth.is_admin(auth_info):
-            for key in self._lessor.keys_of(lease_id):
-                auth.check_write(auth_info, key, b"")
+            self._check_lease_keys(lease_id, auth_info, auth.check_write)
 
     def check_lease_view(self, lease_id: int, auth_info: AuthInfo) -> None:
         """Raise as `check_request` if the caller may not read, and so not see, all keys of a lease (CVE-2023-32082)."""
         auth = self.auth
         if auth.is_enabled and not auth.is_admin(auth_info):
-            for key in self._lessor.keys_of(lease_id):
-                auth.check_read(auth_info, key, b"")
+            self._check_lease_keys(lease_id, auth_info, auth.check_read)
+
+    def _check_lease_keys(
+        self, lease_id: int, auth_info: AuthInfo, check: Callable[[AuthInfo, bytes, bytes], None]
+    ) -> None:
+        """One check suffices if a grant covers all keys. The bounds differ between members, so they never refuse."""
+        lease = self._lessor.find(lease_id)
+        if lease is None or not lease.keys:
+            return
+        try:
+            check(auth_info, lease.key_min, lease.key_max + b"\0")
+        except PermissionDenied:
+            lease.narrow_bounds()  # for the next request
+            for key in lease.keys:
+                check(auth_info, key, b"")
 
     def check_lease_list(self, auth_info: AuthInfo) -> None:
         """Raise as `check_request` if the caller may not read the keys of all leases, and so not list the leases."""

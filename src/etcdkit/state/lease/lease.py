@@ -17,7 +17,7 @@ NEVER: Final = math.inf
 class Lease:
     """`keys` are deleted if no client renews the lease for `ttl` seconds."""
 
-    __slots__ = ("lease_id", "ttl", "remaining_ttl", "deadline", "checkpoint_at", "keys")
+    __slots__ = ("lease_id", "ttl", "remaining_ttl", "deadline", "checkpoint_at", "keys", "key_min", "key_max")
 
     def __init__(self, lease_id: int, ttl: int, remaining_ttl: int = 0) -> None:
         self.lease_id = lease_id
@@ -26,6 +26,24 @@ class Lease:
         self.deadline = NEVER  # By the clock of this member; leader only.
         self.checkpoint_at = NEVER  # When its next checkpoint is due; leader only.
         self.keys: set[bytes] = set()
+        # Invariant: key_min <= key <= key_max for all `keys`. Detaching a key does not narrow them.
+        self.key_min = self.key_max = b""
+
+    def attach(self, key: bytes) -> None:
+        if not self.keys:
+            self.key_min = self.key_max = key
+        elif key > self.key_max:
+            self.key_max = key
+        elif key < self.key_min:
+            self.key_min = key
+        self.keys.add(key)
+
+    def narrow_bounds(self) -> None:
+        """Make `key_min` and `key_max` exact. That may look at all keys."""
+        if self.key_min not in self.keys:
+            self.key_min = min(self.keys, default=b"")
+        if self.key_max not in self.keys:
+            self.key_max = max(self.keys, default=b"")
 
     @property
     def effective_ttl(self) -> int:

@@ -130,7 +130,7 @@ class Lessor:
         lease = self._leases.get(lease_id)
         # Unknown only if a damaged store is restored; upstream logs it and continues.
         if lease is not None:
-            lease.keys.add(key)
+            lease.attach(key)
 
     def detach(self, lease_id: int, key: bytes) -> None:
         lease = self._leases.get(lease_id)
@@ -319,6 +319,9 @@ class Lessor:
         for lease in by_deadline:
             response.leases.add(ID=lease.lease_id)
         return Answer(self._revision(), response.SerializeToString())
+
+    def find(self, lease_id: int) -> Lease | None:
+        return self._leases.get(lease_id)
 
     def keys_of(self, lease_id: int) -> list[bytes]:
         """Return the keys of a lease, sorted; none if it does not exist."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -138,3 +139,43 @@ def test_a_wide_nested_transaction_is_parsed_and_refused_in_slices(machine, is_o
     assert calls > 3
     assert type(outcome[1]) is (PermissionDenied if is_ours else UserEmpty)
     assert machine.applier.consistent_index == entry.index
+
+
+def grant_ranges(machine, *ranges):
+    permissions = [Permission(key=key, range_end=end, permType=Permission.WRITE) for key, end in ranges]
+    AuthRecords(machine.backend).put_role(Role(name=b"r", keyPermission=permissions))
+    machine.backend.end_batch()
+    machine.applier.auth.recover()
+
+
+def test_a_lease_is_refused_exactly_if_one_of_its_keys_is(machine):
+    grant_ranges(machine, (b"b", b"d"), (b"f", b""), (b"x", b"\0"))
+    allowed, forbidden = [b"b", b"c", b"c\xff", b"f", b"x", b"z"], [b"\0", b"a", b"d", b"f\0"]
+    dice = random.Random(1)
+    for _ in range(2000):
+        keys = machine.lessor.keys_of(1)
+        assert refused(machine, kinds.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=1)) == bool(set(keys) & set(forbidden))
+        if len(keys) > dice.randrange(4):
+            machine.lessor.detach(1, dice.choice(keys))
+        else:
+            machine.lessor.attach(1, dice.choice(allowed + forbidden))
+
+
+def test_the_keys_of_a_lease_are_not_visited_if_one_grant_covers_them(machine):
+    class Unvisited(set):
+        def __iter__(self):
+            raise AssertionError("the check visits all keys")
+
+    grant_ranges(machine, (b"b", b"d"))
+    put = pb.PutRequest(key=b"c", lease=1)
+    for key in (b"a", b"c", b"z"):
+        machine.lessor.attach(1, key)
+    for key in (b"a", b"z"):
+        machine.lessor.detach(1, key)
+    assert not refused(machine, kinds.PUT, put)  # this one finds that the foreign keys have gone
+    lease = machine.lessor.find(1)
+    lease.keys = Unvisited(lease.keys)
+    machine.lessor.detach(1, b"b")
+    machine.lessor.attach(1, b"c2")
+
+    assert not refused(machine, kinds.PUT, put)
