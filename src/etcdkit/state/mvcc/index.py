@@ -175,6 +175,22 @@ class Index:
                 found.append(record)
         return found
 
+    def find_existing(self, keys: list[bytes], revision: int, limit: int) -> list[bytes]:
+        """Return the first `limit` of those `keys` that existed at `revision`."""
+        histories, bound = self.histories, self.bound_of(revision)
+        found = []
+        for key in keys:
+            history = shard_of(histories, key)[key]
+            if bound is None:
+                exists = type(history) is bytes or history[LAST_KIND] != TOMBSTONE
+            else:
+                exists = key_history.find_before(history, bound) is not None
+            if exists:
+                found.append(key)
+                if len(found) == limit:
+                    break
+        return found
+
     def count(self, start: bytes, end: bytes | None) -> int:
         """Return how many keys exist now in [start, end), without a walk."""
         return self.order.count(start, end) - self.dead.count(start, end)
@@ -192,13 +208,18 @@ class Index:
         """Return how many keys a walk over [start, end) has to look at."""
         return self.order.count(start, end)
 
-    def walk(self, start: bytes, end: bytes | None, step: int = WALK_KEYS) -> Iterator[list[bytes]]:
-        """Yield the known keys of [start, end), dead ones too, in pieces. Keys may come and go between pieces."""
+    def walk(self, start: bytes, end: bytes | None, step: int = WALK_KEYS, step_max: int = 0) -> Iterator[list[bytes]]:
+        """Yield the known keys of [start, end), dead ones too, in pieces. Keys may come and go between pieces.
+
+        The pieces have `step` keys. With a larger `step_max`, they double up to that size.
+        """
         keys = self.order.between(start, end, step)
         while keys:
             yield keys
             if len(keys) < step:
                 return
+            if step < step_max:
+                step = min(2 * step, step_max)
             keys = self.order.after(keys[-1], end, step)
 
     # -- compaction

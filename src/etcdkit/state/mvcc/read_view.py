@@ -86,13 +86,15 @@ class ReadView:
         if step != query.fetch_limit and range_end and self.keyspace.index.count_all(key, end_of(range_end)) > step:
             yield  # before any work: the caller may let a large range wait, and start it again
         pieces: list[bytes] = []
-        for keys in self.walk_keys(key, range_end, revision, step):
-            items = yield from self._select_steps(query, keys, revision, drops_lease)
+        for keys in self.walk_keys(key, range_end, revision, step, self.slice_kvs):
+            items = yield from self._select_steps(
+                query, self._drop_unneeded(query, keys, revision), revision, drops_lease
+            )
             if items:
                 add_kvs(pieces, RANGE_KVS, items if query.keys_only else (yield from self.read_steps(items, revision)))
             if query.is_complete:
                 break
-            if len(keys) == step and self.is_slice_full():  # fewer keys are the last ones
+            if len(keys) >= step and self.is_slice_full():  # fewer keys are the last ones
                 yield
         count = (yield from self.count_steps(key, range_end, revision)) if query.is_complete else query.seen
         backwards = (yield from query.sorted_steps(self.slice_kvs)) if query.is_sorted else []
@@ -104,6 +106,16 @@ class ReadView:
                 yield
         pieces.append(encode_tail(count, query.has_more))
         return pack(pieces)
+
+    def _drop_unneeded(self, query: RangeQuery, keys: list[bytes], revision: int) -> list[bytes]:
+        """Drop keys that cannot be in the response, if that is cheaper than to give them to the query."""
+        index = self.keyspace.index
+        if 0 < query.fetch_limit < len(keys):  # the walk takes longer steps, because it has met deleted keys
+            return index.find_existing(keys, revision, query.fetch_limit - query.seen)
+        # These queries look at a deleted key several times. One more pass pays if a quarter of the keys are deleted.
+        if (query.keys_only or query.needs_kvs) and 4 * index.dead.count(keys[0], keys[-1]) > len(keys):
+            return index.find_existing(keys, revision, len(keys))
+        return keys
 
     def _select_steps(
         self, query: RangeQuery, keys: list[bytes], revision: int, drops_lease: bool
@@ -171,11 +183,13 @@ class ReadView:
         self.keyspace.check_not_compacted(self.revision)
         return self.keyspace.index.get(key, self.revision)
 
-    def walk_keys(self, key: bytes, range_end: bytes, revision: int, step: int) -> Iterator[list[bytes]]:
-        """Yield the keys that a range may have at `revision`, `step` at a time."""
+    def walk_keys(
+        self, key: bytes, range_end: bytes, revision: int, step: int, step_max: int = 0
+    ) -> Iterator[list[bytes]]:
+        """Yield the keys that a range may have at `revision`, in pieces as `Index.walk` does."""
         index = self.keyspace.index
         if range_end:
-            for keys in index.walk(key, end_of(range_end), step):
+            for keys in index.walk(key, end_of(range_end), step, step_max):
                 self.keyspace.check_not_compacted(revision)
                 self.spend(len(keys), 0)
                 yield keys

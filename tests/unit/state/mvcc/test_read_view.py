@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from etcdkit.base.errors import Compacted
-from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest
+from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, RangeRequest, RangeResponse
 from etcdkit.state.mvcc.range_chunks import chunk_steps
 from etcdkit.state.mvcc.store import Store
 from tests.unit.state.mvcc.store_on_disk import open_store
@@ -36,3 +37,65 @@ def test_all_remaining_keys_are_compacted_between_two_slices(tmp_path: Path, nam
 
         with pytest.raises(Compacted):
             list(steps)
+
+
+def fill_queue(store):
+    """Of 1,000 keys, 3, 500 and those from 990 on are left."""
+    for number in range(1000):
+        store.put(b"%04d" % number, b"job")
+    for start, end in ((0, 3), (4, 500), (501, 990)):
+        store.apply_delete_range(DeleteRangeRequest(key=b"%04d" % start, range_end=b"%04d" % end))
+    return [b"%04d" % number for number in (3, 500, *range(990, 1000))]
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_limit_counts_only_the_keys_between_the_deleted_ones(tmp_path, is_old):
+    orders = [RangeRequest.NONE, RangeRequest.ASCEND]
+    targets = [RangeRequest.KEY, RangeRequest.CREATE, RangeRequest.VALUE]
+    with open_store(tmp_path) as store:
+        keys = fill_queue(store)
+        request = RangeRequest(key=b"0", range_end=b"1", revision=store.current_revision)
+        if is_old:
+            store.apply_delete_range(DeleteRangeRequest(key=b"0", range_end=b"1"))
+            store.put(b"0100", b"later")
+        for options in itertools.product([1, 3, 11, 12], [False, True], targets, orders):
+            request.limit, request.keys_only, request.sort_target, request.sort_order = options
+
+            response = RangeResponse.FromString(store.range(request).body)
+
+            assert [kv.key for kv in response.kvs] == keys[: request.limit]
+            assert (response.count, response.more) == (12, request.limit < 12)
+
+
+def test_a_read_with_a_limit_passes_deleted_keys_in_growing_steps(tmp_path):
+    with open_store(tmp_path) as store:
+        fill_queue(store)
+        view = store.open_view(256)
+        pieces = view.walk_keys(b"0", b"1", view.revision, 2, 256)
+        assert list(map(len, pieces)) == [2, 4, 8, 16, 32, 64, 128, 256, 256, 234]
+
+        view = store.open_view(2048)
+        view.range(RangeRequest(key=b"0", range_end=b"1", limit=1, keys_only=True))
+        assert view._work == 510  # the step that has the second key ends there
+
+
+@pytest.mark.parametrize(
+    "options", [{"keys_only": True}, {"limit": 1, "sort_order": "ASCEND", "sort_target": "CREATE"}]
+)
+def test_a_deleted_key_is_looked_up_once(tmp_path, options):
+    looked_up = []
+
+    class CountingShard(dict):
+        def get(self, key, default=None):
+            looked_up.append(key)
+            return super().get(key, default)
+
+        __getitem__ = get
+
+    with open_store(tmp_path) as store:
+        fill_queue(store)
+        store.index_shards[:] = map(CountingShard, store.index_shards)
+
+        store.range(RangeRequest(key=b"0", range_end=b"1", **options))
+
+        assert looked_up.count(b"0700") == 1
