@@ -66,6 +66,8 @@ APPLY_SECONDS_PER_TURN: Final = 0.005
 SMALL_PROPOSAL_BYTES: Final = 1024
 # They do wait after a larger response than this, so that the memory budget counts it before many more are built.
 SMALL_ANSWER_BYTES: Final = 4096
+# And after this much more time, because a small request can be expensive.
+SMALL_PROPOSALS_EXTRA_SECONDS: Final = 0.015
 # A timer is needed: while the backend is congested, there may be no other event that starts a turn.
 CONGESTION_POLL_SECONDS: Final = 0.005
 
@@ -465,7 +467,7 @@ class RaftLoop:
         if self._unfinished_began >= 0.0:
             began, self._unfinished_began = self._unfinished_began, -1.0
         for entry in apply.entries:
-            if ended > give_back_at and (not _is_small_proposal(entry) or _ends_with_large_answer(results)):
+            if ended > give_back_at and not _may_apply_late(entry, results, ended - give_back_at):
                 self._has_postponed = True
                 apply = self._put_back(apply, entry)
                 break
@@ -508,6 +510,12 @@ class RaftLoop:
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done
+
+
+def _may_apply_late(entry: Entry, results: list[tuple[int, Result | None]], late_seconds: float) -> bool:
+    if late_seconds > SMALL_PROPOSALS_EXTRA_SECONDS:
+        return False
+    return _is_small_proposal(entry) and not _ends_with_large_answer(results)
 
 
 def _is_small_proposal(entry: Entry) -> bool:

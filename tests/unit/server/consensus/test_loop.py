@@ -424,12 +424,16 @@ def test_an_interrupted_turn_stops_the_member(tmp_path: Path) -> None:
     run(scenario())
 
 
-@pytest.mark.parametrize(("size", "ends"), [(2000, {3, 6, 9, 10}), (1, {10})])
-def test_large_proposals_are_spread_over_turns(tmp_path: Path, size: int, ends: set[int]) -> None:
+@pytest.mark.parametrize(
+    ("size", "seconds", "ends"), [(2000, 0.002, {3, 6, 9, 10}), (1, 0.002, {10}), (1, 0.006, {4, 8, 10})]
+)
+def test_large_or_slow_proposals_are_spread_over_turns(
+    tmp_path: Path, size: int, seconds: float, ends: set[int]
+) -> None:
     ticks = itertools.count()
 
     async def scenario() -> None:
-        async with open_recorded(tmp_path, stopwatch=lambda: next(ticks) * 0.002) as (member, recorder):
+        async with open_recorded(tmp_path, stopwatch=lambda: next(ticks) * seconds) as (member, recorder):
             await member.elect()
             applied, turns = member.raft.applied_index, len(recorder.turns)
             for _ in range(10):
