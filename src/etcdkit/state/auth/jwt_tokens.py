@@ -1,10 +1,10 @@
 """JSON Web Tokens: signed, so each member can check them without stored state.
 
-    claims     username, revision, exp
+    claims     username, revision, exp; and stamp, which upstream ignores
     families   HS (a secret: any bytes), RS, PS, ES and EdDSA (key pairs; with only the public key a member verifies)
 
-The algorithm is the configured one, whatever the token names. A token is valid until it expires or until users, roles
-or permissions change: then its auth revision is too old.
+The algorithm is the configured one, whatever the token names. A token is valid until it expires or until its user's
+password changes (see `passwords`). For keys, its auth revision is too old once any user, role or permission changes.
 
 Upstream: server/auth/jwt.go.
 """
@@ -16,7 +16,7 @@ import json
 import logging
 import warnings
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.log import log_warn
@@ -30,6 +30,12 @@ class VerifyOnly(EtcdError):
     """This member has no private key. The client gets etcd's raw text."""
 
     text = "auth: token signing attempted with verify-only key"
+
+
+class _Verified(NamedTuple):
+    auth_info: AuthInfo
+    expires_at: float
+    stamp: str | None
 
 
 class JwtTokens:
@@ -58,16 +64,16 @@ class JwtTokens:
         self._wall_seconds = wall_seconds
         self._log = log
         self._checks_issue_time = checks_issue_time
-        self._verified: dict[bytes, tuple[AuthInfo, float]] = {}  # token -> (auth info, when it expires)
+        self._verified: dict[bytes, _Verified] = {}  # by token
 
     def make_prefix(self) -> bytes:
         return b""
 
-    def assign(self, username: bytes, revision: int, prefix: bytes, index: int) -> bytes:
+    def assign(self, username: bytes, revision: int, prefix: bytes, index: int, stamp: str = "") -> bytes:
         if self._signing_key is None:
             raise VerifyOnly
         try:
-            return self._sign(username, revision)
+            return self._sign(username, revision, stamp)
         except Exception as error:  # this runs while an entry is applied: only the login may fail
             log_warn(self._log, "failed to sign a JWT token", user_name=username, revision=revision, error=str(error))
             raise unexpected(error) from error
@@ -75,14 +81,16 @@ class JwtTokens:
     def check_key(self) -> None:
         """Raise the library's error if the private key cannot sign with the algorithm."""
         if self._signing_key is not None:
-            self._sign(b"", 0)
+            self._sign(b"", 0, "")
 
-    def _sign(self, username: bytes, revision: int) -> bytes:
+    def _sign(self, username: bytes, revision: int, stamp: str) -> bytes:
         claims = {
             "username": username.decode(errors="replace"),
             "revision": revision,
             "exp": int(self._wall_seconds() + self._ttl_seconds),
         }
+        if stamp:
+            claims["stamp"] = stamp
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # short secrets: it is the operator's choice, as in etcd
             payload = json.dumps(claims, separators=(",", ":")).encode()
@@ -94,10 +102,13 @@ class JwtTokens:
         found = self._verified.get(token) or self._verify(token)
         if found is None:
             return None
-        auth_info, expires_at = found
-        return auth_info if self._wall_seconds() < expires_at else None
+        return found.auth_info if self._wall_seconds() < found.expires_at else None
 
-    def _verify(self, token: bytes) -> tuple[AuthInfo, float] | None:
+    def find_stamp(self, token: bytes) -> str | None:
+        found = self._verified.get(token) or self._verify(token)
+        return None if found is None else found.stamp
+
+    def _verify(self, token: bytes) -> _Verified | None:
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("ignore")
@@ -122,24 +133,25 @@ class JwtTokens:
         if isinstance(revision, bool) or not isinstance(revision, int | float):
             log_warn(self._log, "failed to obtain revision claims from jwt token")
             return None
-        return self._remember(token, username, revision, claims.get("exp"))
+        return self._remember(token, username, revision, claims)
 
-    def _remember(self, token: bytes, username: str, revision: float, expires: object) -> tuple[AuthInfo, float] | None:
+    def _remember(self, token: bytes, username: str, revision: float, claims: dict[str, Any]) -> _Verified | None:
         try:
             auth_info = AuthInfo(username.encode(), max(0, int(revision)))
         except (ValueError, OverflowError):  # a lone surrogate; an infinite revision
             return None
         if len(self._verified) >= VERIFIED_MAX:
             self._verified.clear()
+        expires, stamp = claims.get("exp"), claims.get("stamp")
         expires_at = float(expires) if isinstance(expires, int | float) else float("inf")
-        self._verified[token] = auth_info, expires_at
-        return auth_info, expires_at
+        found = self._verified[token] = _Verified(auth_info, expires_at, stamp if isinstance(stamp, str) else None)
+        return found
 
     def pending_index(self, token: bytes) -> int:
         return 0
 
     def forget_user(self, username: bytes) -> None:
-        """The change of the auth revision invalidates them."""
+        """Nothing is stored; `AuthStore.find_token` refuses them."""
 
     def clear(self) -> None:
         """Nothing is stored; a change of the auth revision invalidates the tokens."""

@@ -42,6 +42,7 @@ from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import auth_pb2, rpc_pb2
 from etcdkit.state.auth.grants import ROOT, Grants
 from etcdkit.state.auth.management import AuthManagement, NoPasswordUser
+from etcdkit.state.auth.passwords import CurrentPasswords, make_stamp
 from etcdkit.state.auth.records import AuthRecords
 from etcdkit.state.auth.tokens import NoTokens, Tokens
 from etcdkit.state.request import proposal as kinds
@@ -70,6 +71,7 @@ class AuthStore:
         self._records = AuthRecords(backend)
         self._management = AuthManagement(self._records)
         self.tokens = NoTokens() if tokens is None else tokens
+        self._passwords = CurrentPasswords(self._records, self.tokens)
         self.is_enabled = False
         self.revision = 0  # Invariant: as in the backend.
         self._grants: dict[bytes, Grants] = {}  # of this revision, by user name
@@ -83,9 +85,15 @@ class AuthStore:
         self.is_enabled = self._records.is_enabled()
         self.revision = self._records.revision()
         self._forget()
+        self._reload_passwords()
         if self.is_enabled != was_enabled:
             self.tokens.clear()
             self.on_switch()
+
+    def _reload_passwords(self) -> None:
+        # Offline repairs have no tokens, and must not fail at a user's damaged record.
+        if self.is_enabled and not isinstance(self.tokens, NoTokens):
+            self._passwords.reload(self.revision)
 
     def _forget(self) -> None:
         self._grants.clear()
@@ -147,6 +155,13 @@ class AuthStore:
 
     # -- passwords
 
+    def find_token(self, token: bytes) -> AuthInfo | None:
+        """Return the user of a token; None if it is unknown or has ended. Apply must not use it: members may differ."""
+        auth_info = self.tokens.find(token, self.revision)
+        if auth_info is None or auth_info.revision >= self.revision:
+            return auth_info
+        return auth_info if self._passwords.is_current(token, auth_info) else None
+
     def password_hash(self, username: bytes) -> bytes:
         """Return the bcrypt hash to compare with. Raise AuthNotEnabled, AuthFailed or NoPasswordUser."""
         if not self.is_enabled:
@@ -191,6 +206,7 @@ class AuthStore:
         self._records.put_enabled(enabled=True)
         self.is_enabled = True
         self._forget()
+        self._reload_passwords()
         self.on_switch()
 
     def _disable(self) -> None:
@@ -207,13 +223,15 @@ class AuthStore:
         management = self._management
         if kind == kinds.AUTH_USER_ADD:
             management.add_user(request)
+            self._passwords.add(request.name, self.revision + 1)
         elif kind == kinds.AUTH_USER_DELETE:
             self._refuse_while_enabled(request.name == ROOT)
             management.delete_user(request.name)
-            self.tokens.forget_user(request.name)
+            self._passwords.remove(request.name)
         elif kind == kinds.AUTH_USER_CHANGE_PASSWORD:
             management.change_password(request)
-            self.tokens.forget_user(request.name)
+            self._passwords.remove(request.name)
+            self._passwords.add(request.name, self.revision + 1)
         elif kind == kinds.AUTH_USER_GRANT_ROLE:
             return management.grant_role(request.user, request.role)
         elif kind == kinds.AUTH_USER_REVOKE_ROLE:
@@ -248,7 +266,7 @@ class AuthStore:
         user = self._records.find_user(request.name)
         if user is None or user.options.no_password:
             raise AuthFailed
-        token = self.tokens.assign(request.name, self.revision, request.simple_token, index)
+        token = self.tokens.assign(request.name, self.revision, request.simple_token, index, make_stamp(user.password))
         return rpc_pb2.AuthenticateResponse(token=token).SerializeToString()
 
     # -- requests that only read

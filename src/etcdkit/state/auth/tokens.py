@@ -32,11 +32,14 @@ class Tokens(Protocol):
     def make_prefix(self) -> bytes:
         """Return what the proposer adds to an Authenticate request. Raise AuthFailed if there are no tokens."""
 
-    def assign(self, username: bytes, revision: int, prefix: bytes, index: int) -> bytes:
-        """Return a new token. Raise EtcdError."""
+    def assign(self, username: bytes, revision: int, prefix: bytes, index: int, stamp: str = "") -> bytes:
+        """Return a new token. `stamp` names the password (see `passwords`). Raise EtcdError."""
 
     def find(self, token: bytes, revision: int) -> AuthInfo | None:
         """Return the user of a token; None for an unknown token, or one that is not applied here yet."""
+
+    def find_stamp(self, token: bytes) -> str | None:
+        """Return the stamp in a valid token, if it has one."""
 
     def pending_index(self, token: bytes) -> int:
         """Return the index that must be applied before an unknown token is invalid; 0: none."""
@@ -54,10 +57,13 @@ class NoTokens:
     def make_prefix(self) -> bytes:
         raise AuthFailed
 
-    def assign(self, username: bytes, revision: int, prefix: bytes, index: int) -> bytes:
+    def assign(self, username: bytes, revision: int, prefix: bytes, index: int, stamp: str = "") -> bytes:
         raise AuthFailed
 
     def find(self, token: bytes, revision: int) -> AuthInfo | None:
+        return None
+
+    def find_stamp(self, token: bytes) -> str | None:
         return None
 
     def pending_index(self, token: bytes) -> int:
@@ -101,7 +107,7 @@ class SimpleTokens:
     def make_prefix(self) -> bytes:
         return "".join(self._choose(LETTERS) for _ in range(PREFIX_LETTERS)).encode()
 
-    def assign(self, username: bytes, revision: int, prefix: bytes, index: int) -> bytes:
+    def assign(self, username: bytes, revision: int, prefix: bytes, index: int, stamp: str = "") -> bytes:
         now = self._clock()
         if now >= self._sweep_at:
             self._sweep(now)
@@ -127,6 +133,9 @@ class SimpleTokens:
         if auth_info.revision != revision:
             auth_info = found.auth_info = AuthInfo(auth_info.username, revision)
         return auth_info
+
+    def find_stamp(self, token: bytes) -> str | None:
+        return None
 
     def pending_index(self, token: bytes) -> int:
         prefix, _, index = token.partition(b".")

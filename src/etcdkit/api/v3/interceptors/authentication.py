@@ -46,7 +46,7 @@ class Authenticator:
     def find(self, call: Call) -> AuthInfo | None:
         """Return the call's user; None for an unknown token, or one that is not applied here yet (pending_index)."""
         token = token_of(call)
-        return self._by_certificate(call) if token is None else self._auth.tokens.find(token, self._auth.revision)
+        return self._by_certificate(call) if token is None else self._auth.find_token(token)
 
     def refuse_token(self, call: Call) -> AuthInfo:
         """Log that a call's token is invalid, and return the value for such calls."""
