@@ -102,7 +102,6 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
     header, has_leader = _make_header(server), lambda: raft.leader_id != 0
     dispatcher = Dispatcher(service, header, tasks, _make_slow_calls(server, config))
     kv = KvApi(
-        service,
         server.reads,
         dispatcher,
         header,
@@ -150,7 +149,7 @@ def build_grpc_api(server: Server, config: Config, scheduler: Scheduler) -> Grpc
         watch=watch,
         keep_alive=keep_alive,
         health=health,
-        interceptors=_add_interceptors(server, methods, authenticator, traffic),
+        interceptors=_add_interceptors(server, methods, authenticator, traffic, dispatcher),
         local=local,
         gateway=_make_gateway(methods, traffic),
         traffic=traffic.traffic,
@@ -175,7 +174,7 @@ def _make_gateway(methods: Methods, traffic: TrafficInterceptor) -> LocalMethods
 
 
 def _add_interceptors(
-    server: Server, methods: Methods, authenticator: Authenticator, traffic: TrafficInterceptor
+    server: Server, methods: Methods, authenticator: Authenticator, traffic: TrafficInterceptor, dispatcher: Dispatcher
 ) -> Interceptors:
     """Install the interceptors that are needed now, and again when the member's status changes."""
     auth, behavior = server.auth, server.settings.behavior
@@ -189,6 +188,7 @@ def _add_interceptors(
         tasks=server.tasks,
         translates_errors=behavior.translates_maintenance_errors,
     )
+    dispatcher.recheck = user_check.recheck
     interceptors = Interceptors(methods, server.raft, user_check, server.replay, behavior.not_capable_code, traffic)
     interceptors.refresh()
     return interceptors

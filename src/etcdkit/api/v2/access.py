@@ -7,6 +7,9 @@
 While authentication is off, every request is allowed. Users and roles of the v3 API are separate. So that a
 cluster with v3 authentication is not open by default, `is_read_only` may refuse all writes.
 
+Only `log_in` waits. The checks read users and roles as they are at that moment, so a request repeats them after each
+wait (see `server.requests.recheck`).
+
 Upstream: etcdserver/api/v2http/client_auth.go.
 """
 
@@ -20,7 +23,9 @@ from etcdkit.api.gateway.decode import decode_base64
 from etcdkit.api.gateway.go_json import JsonError
 from etcdkit.api.v2.auth_records import GUEST, ROOT, Role, User
 from etcdkit.api.v2.auth_store import AuthStoreV2
-from etcdkit.api.v2.exchange import Refusal
+from etcdkit.api.v2.exchange import UNAUTHORIZED_TEXT, Refusal
+from etcdkit.api.v2.key_request import PREFIX
+from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import log_warn
 from etcdkit.transport.http1.plain import HttpRequest
 
@@ -32,8 +37,14 @@ READ_ONLY_TEXT: Final = (
 )
 
 
+class Unauthorized(EtcdError):
+    """The client gets the status 401."""
+
+    text = UNAUTHORIZED_TEXT
+
+
 class V2Access:
-    """The authorization of one member. Every check raises EtcdError if no password can be compared at present."""
+    """The authorization of one member. Each check takes the result of `log_in`, and raises Unauthorized."""
 
     def __init__(
         self, store: AuthStoreV2, log: logging.Logger, *, are_names_users: bool, is_read_only: Callable[[], bool]
@@ -42,25 +53,32 @@ class V2Access:
         self._store = store
         self._log = log
         self._are_names_users = are_names_users
-        self.is_read_only = is_read_only
+        self._is_read_only = is_read_only
 
     @property
     def is_checked(self) -> bool:
         return self._store.is_enabled
 
-    async def is_root(self, request: HttpRequest) -> bool:
-        """Return whether the request's user may change members, users and roles."""
-        if not self._store.is_enabled:
-            return True
-        user = await self._find_user(request)
-        return user is not None and ROOT in (user.roles or ())
+    def check_root(self, request: HttpRequest, login: User | None) -> None:
+        """Check that the request's user may change members, users and roles."""
+        if self._store.is_enabled:
+            user = self._find_user(request, login)
+            if user is None or ROOT not in (user.roles or ()):
+                raise Unauthorized
 
-    async def may_use_key(self, request: HttpRequest, key: str, *, is_recursive: bool) -> bool:
-        """Return whether the request's user may read or write `key`, spelled as the client sent it."""
-        if not self._store.is_enabled:
-            return True
-        is_write = request.method not in _READING
-        user = await self._find_user(request)
+    def check_writable(self, request: HttpRequest) -> None:
+        if request.method not in _READING and self._is_read_only():
+            raise Unauthorized(READ_ONLY_TEXT)
+
+    def check_key(self, request: HttpRequest, login: User | None, is_recursive: bool) -> None:
+        """Check that the request's user may read or write its key, spelled as the client sent it."""
+        if self._store.is_enabled and not self._may_use_key(request, login, is_recursive):
+            raise Unauthorized
+        self.check_writable(request)
+
+    def _may_use_key(self, request: HttpRequest, login: User | None, is_recursive: bool) -> bool:
+        key, is_write = request.path.removeprefix(PREFIX), request.method not in _READING
+        user = self._find_user(request, login)
         if user is not None:
             roles = [self._find_role(name) for name in user.roles or ()]
         elif request.headers.get(b"authorization"):
@@ -70,31 +88,43 @@ class V2Access:
             roles, is_recursive = [self._find_role(GUEST)], False
         return any(role.allows(key, is_write=is_write, is_recursive=is_recursive) for role in roles if role is not None)
 
-    async def _find_user(self, request: HttpRequest) -> User | None:
-        header = request.headers.get(b"authorization", b"").decode("latin-1")
+    def _find_user(self, request: HttpRequest, login: User | None) -> User | None:
         user = None
-        try:
-            if header:
-                user = await self._log_in(header)
-            elif self._are_names_users and request.common_name:
-                user = self._store.get_user(request.common_name)
-        except Refusal:  # the user does not exist
-            pass
+        if login is not None:
+            user = self._find_stored(login.name)
+            if user is not None and user.password != login.password:
+                return None
+        elif self._are_names_users and request.common_name and not request.headers.get(b"authorization"):
+            user = self._find_stored(request.common_name)
         if user is not None:
             request.username = user.name
         return user
 
-    async def _log_in(self, header: str) -> User | None:
-        """Return the user of an Authorization header (basic authentication). Raise Refusal, EtcdError."""
+    async def log_in(self, request: HttpRequest) -> User | None:
+        """Return the user of the Authorization header. Raise EtcdError if no password can be compared at present."""
+        header = request.headers.get(b"authorization", b"").decode("latin-1")
+        if not header or not self._store.is_enabled:
+            return None
         name, colon, password = _read_credentials(header).partition(b":")
         if not colon:
             log_warn(self._log, "malformed basic auth encoding")
             return None
-        user = self._store.get_user(name.decode("utf-8", "surrogateescape"))
-        if not await self._store.matches(user, password):
-            log_warn(self._log, "incorrect password", user_name=user.name)
+        user: User | None = None
+        # Again if the hash changes meanwhile: the same password may have been set once more.
+        while (stored := self._find_stored(name.decode("utf-8", "surrogateescape"))) is not None:
+            if user is not None and user.password == stored.password:
+                return stored
+            user = stored
+            if not await self._store.matches(user, password):
+                log_warn(self._log, "incorrect password", user_name=user.name)
+                return None
+        return None
+
+    def _find_stored(self, name: str) -> User | None:
+        try:
+            return self._store.get_user(name)
+        except Refusal:
             return None
-        return user
 
     def _find_role(self, name: str) -> Role | None:
         try:

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
 from urllib.parse import unquote_to_bytes
 
 from starlette.routing import BaseRoute, Match
@@ -42,7 +41,7 @@ def v2_routes(
     too_many = message_response(429, RequestTooManyRequests.text)
     of_keys = keys.refuse(RequestTooManyRequests())
     return [
-        V2Route(PREFIX, partial(_answer_keys, keys), traffic, HttpResponse(429, of_keys.fields, of_keys.body)),
+        V2Route(PREFIX, keys.log_in_and_handle, traffic, HttpResponse(429, of_keys.fields, of_keys.body)),
         V2Route(MEMBERS_PATH, members.handle_members, traffic, too_many),
         V2Route(MACHINES_PATH, members.handle_machines, traffic, too_many),
         V2Route(STATS_PATH, stats.handle, traffic, too_many),
@@ -100,12 +99,6 @@ class V2Route(BaseRoute):
             visit.note_end(response, response is not None and not (gone is not None and gone.done()))
             if gone is not None:
                 gone.cancel()
-
-
-async def _answer_keys(keys: KeysHandler, request: HttpRequest) -> Outcome:
-    """Answer /v2/keys, where clients may also wait for events."""
-    refusal = await keys.check_user(request) if keys.needs_check else None
-    return refusal or keys.handle(request)
 
 
 async def _wait_response(proposed: Proposed, gone: asyncio.Future[None] | None) -> HttpResponse:

@@ -13,15 +13,23 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable
+from functools import partial
 from typing import Final, TypeVar
 
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import READ_ONLY_TEXT, V2Access
-from etcdkit.api.v2.auth_records import Role, encode_role, encode_user, encode_user_with_roles, read_role, read_user
+from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.auth_records import (
+    Role,
+    User,
+    encode_role,
+    encode_user,
+    encode_user_with_roles,
+    read_role,
+    read_user,
+)
 from etcdkit.api.v2.auth_store import AuthStoreV2
 from etcdkit.api.v2.exchange import (
     JSON_FIELD,
-    UNAUTHORIZED_TEXT,
     HttpResponse,
     Refusal,
     json_line_response,
@@ -65,11 +73,11 @@ class AuthHandler:
         if request.method not in allowed:
             return method_refusal(",".join(allowed))
         try:
-            if not (kind == "enable" and request.method == "GET") and not await self._access.is_root(request):
-                return message_response(401, UNAUTHORIZED_TEXT)
-            if request.method != "GET" and self._access.is_read_only():
-                return message_response(401, READ_ONLY_TEXT)
-            response = await self._answer(kind, name, request)
+            is_public = kind == "enable" and request.method == "GET"
+            store = self._store if is_public else await self._open_as_root(request)
+            response = await _Operations(store).answer(kind, name, request)
+        except Unauthorized as error:
+            return message_response(401, error.text)
         except Refusal as refusal:
             response = refusal.response
         except V2Unsupported as error:
@@ -79,7 +87,23 @@ class AuthHandler:
         response.fields += self._cluster_field
         return response
 
-    async def _answer(self, kind: str, name: str, request: HttpRequest) -> HttpResponse:
+    async def _open_as_root(self, request: HttpRequest) -> AuthStoreV2:
+        check = partial(self._check, request, await self._access.log_in(request))
+        check()
+        return self._store.guarded_by(check)
+
+    def _check(self, request: HttpRequest, login: User | None) -> None:
+        self._access.check_root(request, login)
+        self._access.check_writable(request)
+
+
+class _Operations:
+    """Executes a permitted request on its view of the store."""
+
+    def __init__(self, store: AuthStoreV2) -> None:
+        self._store = store
+
+    async def answer(self, kind: str, name: str, request: HttpRequest) -> HttpResponse:
         if kind == "enable":
             return await self._switch(request.method)
         if kind == "users":

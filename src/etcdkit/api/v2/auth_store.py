@@ -12,6 +12,7 @@ Upstream: etcdserver/api/v2auth.
 
 from __future__ import annotations
 
+import copy
 import logging
 from typing import Final
 
@@ -32,6 +33,7 @@ from etcdkit.api.v2.auth_records import (
 from etcdkit.api.v2.exchange import Refusal
 from etcdkit.base.log import log_info
 from etcdkit.server.requests.password_hashing import PasswordHasher
+from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.v2_requests import V2Answer
 from etcdkit.state.v2store import V2Error, V2Event, V2Store
@@ -51,7 +53,14 @@ class AuthStoreV2:
         self._v2store = v2store
         self._passwords = passwords
         self._log = log
-        self._has_directories = False
+        self._created: set[str] = set()  # the paths that `_ensure_directories` has seen; shared with all views
+        self._recheck: Recheck = always_permitted
+
+    def guarded_by(self, recheck: Recheck) -> AuthStoreV2:
+        """Return a view for one request. A change takes several proposals, and each one needs the permission."""
+        view = copy.copy(self)
+        view._recheck = recheck
+        return view
 
     @property
     def is_enabled(self) -> bool:
@@ -221,9 +230,9 @@ class AuthStoreV2:
         await self._ask(request)
 
     async def _ensure_directories(self) -> None:
-        if self._has_directories:
-            return
         for path in (AUTH_NAMESPACE, USERS, ROLES, AUTH_ENABLED):
+            if path in self._created:
+                continue
             request = _put_request(path, "false" if path == AUTH_ENABLED else "", exists=False)
             request.is_dir = path != AUTH_ENABLED
             try:
@@ -231,11 +240,11 @@ class AuthStoreV2:
             except V2Error as error:
                 if error.code != codes.NODE_EXIST:
                     raise
-        self._has_directories = True
+            self._created.add(path)
 
     async def _ask(self, request: RequestV2) -> V2Event:
         """Send a request through the raft log. Raise V2Error, EtcdError."""
-        answer = await self._keys.call(request)
+        answer = await self._keys.call(request, self._recheck)
         assert isinstance(answer, V2Answer) and answer.outcome is not None
         if isinstance(answer.outcome, V2Error):
             raise answer.outcome

@@ -12,13 +12,16 @@ Upstream: etcdserver/api/v2http/client.go (keysHandler).
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
-from etcdkit.api.v2.access import READ_ONLY_TEXT, V2Access
-from etcdkit.api.v2.exchange import JSON_FIELD, UNAUTHORIZED_TEXT, HttpResponse, method_refusal
-from etcdkit.api.v2.key_request import PREFIX, parse_key_request
+from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.auth_records import User
+from etcdkit.api.v2.exchange import JSON_FIELD, HttpResponse, method_refusal
+from etcdkit.api.v2.key_request import parse_key_request
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.ids import format_id
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.v2_keys import V2Keys
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.apply.v2_requests import V2Answer
@@ -113,45 +116,37 @@ class KeysHandler:
 
     @property
     def needs_check(self) -> bool:
-        """Return whether authentication is on: then call `check_user` before `handle`."""
+        """Return whether authentication is on: then only `log_in_and_handle` accepts a password."""
         return self._access.is_checked
 
-    async def check_user(self, request: HttpRequest) -> HttpResponse | None:
-        """Return an error if the user lacks the permission. Errors in the request itself are left to `handle`."""
-        if request.method not in METHODS:
-            return None
+    async def log_in_and_handle(self, request: HttpRequest) -> Outcome:
         try:
-            is_recursive = parse_key_request(request, self._keys.wall_ns)[0].is_recursive
-        except V2Error:
-            return None
-        try:
-            if await self._access.may_use_key(request, request.path.removeprefix(PREFIX), is_recursive=is_recursive):
-                return None
+            login = await self._access.log_in(request)
         except EtcdError as error:
             return self.refuse(error)
-        return self.refuse(V2Error(codes.UNAUTHORIZED, UNAUTHORIZED_TEXT, 0))
+        return self.handle(request, login)
 
-    def handle(self, request: HttpRequest) -> Outcome:
+    def handle(self, request: HttpRequest, login: User | None = None) -> Outcome:
         """Start to execute a request."""
         if request.method not in METHODS:
             return method_refusal(",".join(METHODS))
         try:
             parsed, hides_nodes = parse_key_request(request, self._keys.wall_ns)
-            return self._carry_out(parsed, hides_nodes)
+            check = partial(self._access.check_key, request, login, parsed.is_recursive)
+            check()
+            return self._carry_out(parsed, hides_nodes, check)
         except (V2Error, EtcdError) as error:
             return self.refuse(error)
 
-    def _carry_out(self, request: RequestV2, hides_nodes: bool) -> Outcome:
+    def _carry_out(self, request: RequestV2, hides_nodes: bool, recheck: Recheck) -> Outcome:
         if request.method == "GET" and request.is_quorum:
             request.method = "QGET"
         if request.method in ("GET", "HEAD"):
             if request.is_wait:
                 return self._wait(request)
             return self.show(self._keys.get(request.path, recursive=request.is_recursive))
-        if request.method != "QGET" and self._access.is_read_only():
-            return self.refuse(V2Error(codes.UNAUTHORIZED, READ_ONLY_TEXT, 0))
         proposed = Proposed(self, hides_nodes)
-        self._keys.propose(request, proposed.finish, proposed.is_wanted)
+        self._keys.propose(request, proposed.finish, proposed.is_wanted, recheck)
         return proposed
 
     def _wait(self, request: RequestV2) -> Waiting:
@@ -186,7 +181,9 @@ class KeysHandler:
     def refuse(self, error: V2Error | EtcdError) -> HttpResponse:
         """Return the response to a failed request. Errors without a v2 code are internal errors there."""
         if isinstance(error, EtcdError):
-            error = V2Error(codes.RAFT_INTERNAL, error.text, 0)
+            error = V2Error(
+                codes.UNAUTHORIZED if isinstance(error, Unauthorized) else codes.RAFT_INTERNAL, error.text, 0
+            )
         cause = error.cause.removeprefix(KEYS_NAMESPACE)
         shown = f',"cause":{encode_string(cause)}' if cause else ""
         body = f'{{"errorCode":{error.code},"message":{encode_string(error.message)}{shown},"index":{error.index}}}\n'

@@ -12,13 +12,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final
 
 from etcdkit.api.gateway.go_json import JsonError, Number, kind_name, parse_whole
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import V2Access
+from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.auth_records import User
 from etcdkit.api.v2.exchange import (
-    UNAUTHORIZED_TEXT,
     HttpResponse,
     Refusal,
     json_line_response,
@@ -74,10 +75,10 @@ class MembersHandler:
         try:
             if request.method == "GET":
                 response = self._show(name)
-            elif self._is_authentication_on() or not await self._access.is_root(request):
-                return message_response(401, UNAUTHORIZED_TEXT)
             else:
                 response = await self._change(request, name)
+        except Unauthorized as error:
+            return message_response(401, error.text)
         except Refusal as refusal:
             response = refusal.response
         except EtcdError:  # the v2 API gives no details
@@ -105,8 +106,15 @@ class MembersHandler:
             return message_response(503, "During election")
         return json_line_response(200, _encode_member(leader))
 
+    def _check(self, request: HttpRequest, login: User | None) -> None:
+        if self._is_authentication_on():
+            raise Unauthorized
+        self._access.check_root(request, login)
+
     async def _change(self, request: HttpRequest, name: str) -> HttpResponse:
         """Add, remove or update a member. Raise Refusal, EtcdError."""
+        check = partial(self._check, request, await self._access.log_in(request))
+        check()
         if request.method == "POST":
             return await self._add(self._read_peer_urls(request))
         member_id = _read_id(name)

@@ -18,7 +18,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from etcdkit.api.v3.dispatch import Dispatcher, auth_info_of, unary
+from etcdkit.api.v3.dispatch import Dispatcher, unary
 from etcdkit.api.v3.header import HeaderEncoder
 from etcdkit.base.errors import AuthFailed, AuthNotEnabled, Canceled, EtcdError
 from etcdkit.base.log import log_info, log_warn
@@ -97,8 +97,7 @@ class AuthApi:
 
     async def _propose_hashed(self, call: Call, kind: int, request: Any, password: bytes) -> bytes:
         request.hashedPassword = base64.b64encode(await self._passwords.hash(password, call))
-        self._dispatcher.note_proposal(call, request)
-        answer = await self._service.call_for_client(kind, request, auth_info_of(call), lambda: not call.closed)
+        answer = await self._dispatcher.propose_and_wait(call, kind, request)
         return self._header.complete(answer)
 
     # -- login
@@ -115,8 +114,7 @@ class AuthApi:
             request = raft_internal_pb2.InternalAuthenticateRequest(
                 name=name, simple_token=self._auth.tokens.make_prefix()
             )
-            self._dispatcher.note_proposal(call, request)
-            answer = await self._service.call_for_client(kinds.AUTHENTICATE, request, None, lambda: not call.closed)
+            answer = await self._dispatcher.propose_and_wait(call, kinds.AUTHENTICATE, request)
             if revision == self._auth.revision:
                 return self._header.complete(answer)
             log_info(self._log, "revision when password checked became stale; retrying")

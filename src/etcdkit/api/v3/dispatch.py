@@ -1,11 +1,15 @@
 """Dispatcher: maps the service's call ids to gRPC calls, and sends each answer to its call.
 
 A call whose client has disconnected stays in the map until its answer comes; the transport then drops the answer.
+
+A call's permission is checked again when its task starts, before a task proposes, and before a task answers a read (see
+`server.requests.recheck`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
+from functools import partial
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -16,9 +20,11 @@ from etcdkit.api.v3.local import LocalCall
 from etcdkit.base.errors import INTERNAL, RESOURCE_EXHAUSTED, EtcdError, unexpected
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.tasks import TaskOwner
+from etcdkit.pb.rpc_table import READ, RPC_BY_PATH
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
-from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX
+from etcdkit.state.mvcc.answer import ANSWER_BYTES_MAX, Answer
 from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.flow.budget import Accounts
 from etcdkit.transport.grpc.call import Call
@@ -45,11 +51,28 @@ class Dispatcher:
         self.on_large_answer: Callable[[Call, int], None] = lambda call, size: None
         # Gets each call with its request before the proposal, if tracing is on.
         self.on_proposal: Callable[[Call, object], None] | None = None
+        # Raises EtcdError if a call has lost its permission while it waited.
+        self.recheck: Callable[[Call], None] = lambda call: None
 
     def propose(self, call: Call, kind: int, request: Any, body: bytes) -> None:
         """Propose `request` and answer `call` with the result."""
         self.note_proposal(call, request)
         self._service.submit(self.take_call_id(call), kind, request, body, auth_info_of(call))
+
+    async def propose_and_wait(self, call: Call, kind: int, request: Any) -> Answer:
+        """Propose `request` from the task of `call`, and return the result. Raise EtcdError."""
+        self.recheck(call)
+        self.note_proposal(call, request)
+        is_wanted = partial(_is_open, call)
+        return await self._service.call_for_client(kind, request, auth_info_of(call), is_wanted, self.recheck_of(call))
+
+    def recheck_of(self, call: Call) -> Recheck:
+        return partial(self.recheck, call)
+
+    def recheck_by_id(self, call_id: int) -> None:
+        call = self._calls.get(call_id)
+        if call is not None:
+            self.recheck(call)
 
     def note_proposal(self, call: Call, request: object) -> None:
         if self.on_proposal is not None:
@@ -122,16 +145,20 @@ class Dispatcher:
         call = self._calls.get(call_id)
         return None if call is None else call.accounts
 
-    def answer_later(self, call: Call, work: Awaitable[bytes]) -> None:
+    def answer_later(self, call: Call, work: Coroutine[object, object, bytes]) -> None:
         """Answer `call` with the message that `work` returns, or with the EtcdError that it raises."""
         began = 0.0 if self._slow_calls is None else self._slow_calls.clock()
         self.start(call, self._wait_and_answer(call, work, began))
 
-    async def _wait_and_answer(self, call: Call, work: Awaitable[bytes], began: float) -> None:
+    async def _wait_and_answer(self, call: Call, work: Coroutine[object, object, bytes], began: float) -> None:
         # Not a nested function: mypyc compiles those into reference cycles, which would keep the call's connection.
         try:
+            self.recheck(call)
             message = await work
+            if RPC_BY_PATH[call.path].effect == READ:
+                self.recheck(call)
         except EtcdError:
+            work.close()  # it may not have started
             self._tell_if_slow(call, began)
             raise
         self._tell_if_slow(call, began)
@@ -146,6 +173,10 @@ class Dispatcher:
     def start(self, call: Call, work: Coroutine[object, object, None]) -> None:
         """Run `work` as a task; `call` fails with the EtcdError that it raises."""
         self._tasks.start_request(work, lambda error: call.fail(error.code, error.text))
+
+
+def _is_open(call: Call) -> bool:
+    return not call.closed
 
 
 def auth_info_of(call: Call) -> AuthInfo | None:

@@ -16,7 +16,6 @@ from etcdkit.base.errors import EtcdError
 from etcdkit.base.tasks import run_in_turns
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.requests.reads import Reads
-from etcdkit.server.requests.service import Service
 from etcdkit.server.upkeep.compaction_runner import CompactionRunner
 from etcdkit.state.mvcc.answer import Steps
 from etcdkit.state.mvcc.txn import is_txn_readonly, is_txn_serializable
@@ -43,7 +42,6 @@ class KvApi:
 
     def __init__(
         self,
-        service: Service,
         reads: Reads,
         dispatcher: Dispatcher,
         header: HeaderEncoder,
@@ -52,7 +50,6 @@ class KvApi:
         txn_ops_max: int,
         checks_sort_order: bool = False,
     ) -> None:
-        self._service = service
         self._reads = reads
         self._dispatcher = dispatcher
         self._header = header
@@ -113,9 +110,7 @@ class KvApi:
         self._dispatcher.propose(call, kinds.TXN, plan, body)
 
     async def _compact_physically(self, call: Call, request: rpc_pb2.CompactionRequest) -> bytes:
-        self._dispatcher.note_proposal(call, request)
-        auth_info = auth_info_of(call)
-        answer = await self._service.call_for_client(kinds.COMPACTION, request, auth_info, lambda: not call.closed)
+        answer = await self._dispatcher.propose_and_wait(call, kinds.COMPACTION, request)
         await self._compactions.wait_finished()
         return self._header.complete(answer)
 

@@ -15,7 +15,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.state.auth.checks import Permissions
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
+from etcdkit.state.request.auth_info import NO_AUTH_INFO
 from etcdkit.transport.grpc.call import Call
 
 _POSITIVE_INT64 = (1 << 63) - 1
@@ -61,17 +61,18 @@ class LeaseApi:
         self._dispatcher.propose(call, kinds.LEASE_REVOKE, request, request.SerializeToString())
 
     def _time_to_live(self, call: Call, request: rpc_pb2.LeaseTimeToLiveRequest) -> None:
-        self._dispatcher.answer_later(call, self._describe(request, auth_info_of(call) or NO_AUTH_INFO))
+        self._dispatcher.answer_later(call, self._describe(call, request))
 
-    async def _describe(self, request: rpc_pb2.LeaseTimeToLiveRequest, auth_info: AuthInfo) -> bytes:
-        revision = self._permissions.auth.revision
+    async def _describe(self, call: Call, request: rpc_pb2.LeaseTimeToLiveRequest) -> bytes:
+        auth = self._permissions.auth
+        was_enabled, revision = auth.is_enabled, auth.revision
         if request.keys:
-            self._permissions.check_lease_view(request.ID, auth_info)
+            self._permissions.check_lease_view(request.ID, auth_info_of(call) or NO_AUTH_INFO)
         try:
             response = await self._describer.time_to_live(request)
         except LeaseNotFound:  # not an error in this call
             response = rpc_pb2.LeaseTimeToLiveResponse(ID=request.ID, TTL=-1)
-        if request.keys and self._permissions.auth.is_enabled and revision != self._permissions.auth.revision:
+        if request.keys and auth.is_enabled and (not was_enabled or revision != auth.revision):
             raise AuthOldRevision  # permissions may have changed since the check
         return self._header.encode(0) + response.SerializeToString()
 

@@ -14,9 +14,9 @@ from etcdkit.base.tasks import TaskOwner
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.membership.downgrade import Downgrades
 from etcdkit.server.membership.leader_transfer import LeaderTransfer
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.state.request import proposal as kinds
-from etcdkit.state.request.auth_info import AuthInfo
 from etcdkit.transport.grpc.call import Call, StreamHandler
 
 # Each download needs a process, and a slow one a file, so a client that does not read must not keep them for ever.
@@ -64,10 +64,10 @@ class MaintenanceApi:
         call.respond(self._header.encode(0) + self._maintenance.status().SerializeToString())
 
     def _defragment(self, call: Call, request: rpc_pb2.DefragmentRequest) -> None:
-        self._dispatcher.answer_later(call, self._defragment_now())
+        self._dispatcher.answer_later(call, self._defragment_now(call))
 
-    async def _defragment_now(self) -> bytes:
-        await self._maintenance.defragment()
+    async def _defragment_now(self, call: Call) -> bytes:
+        await self._maintenance.defragment(self._dispatcher.recheck_of(call))
         return b""  # like etcd, no header in this response
 
     def _hash(self, call: Call, request: rpc_pb2.HashRequest) -> None:
@@ -98,15 +98,16 @@ class MaintenanceApi:
         return b""  # like etcd, no header in this response
 
     def _downgrade(self, call: Call, request: rpc_pb2.DowngradeRequest) -> None:
-        self._dispatcher.answer_later(call, self._downgrade_now(request, auth_info_of(call)))
+        self._dispatcher.answer_later(call, self._downgrade_now(call, request))
 
-    async def _downgrade_now(self, request: rpc_pb2.DowngradeRequest, auth_info: AuthInfo | None) -> bytes:
+    async def _downgrade_now(self, call: Call, request: rpc_pb2.DowngradeRequest) -> bytes:
+        auth_info, recheck = auth_info_of(call), self._dispatcher.recheck_of(call)
         if request.action == rpc_pb2.DowngradeRequest.VALIDATE:
-            version = await self._downgrades.validate(request.version)
+            version = await self._downgrades.validate(request.version, recheck)
         elif request.action == rpc_pb2.DowngradeRequest.ENABLE:
-            version = await self._downgrades.enable(request.version, auth_info)
+            version = await self._downgrades.enable(request.version, auth_info, recheck)
         elif request.action == rpc_pb2.DowngradeRequest.CANCEL:
-            version = await self._downgrades.cancel(auth_info)
+            version = await self._downgrades.cancel(auth_info, recheck)
         else:
             raise EtcdError(UNKNOWN_ACTION_TEXT, UNKNOWN)
         return self._header.encode(0) + rpc_pb2.DowngradeResponse(version=version).SerializeToString()
@@ -114,13 +115,14 @@ class MaintenanceApi:
     # -- the snapshot stream
 
     def snapshot(self, call: Call) -> StreamHandler:
-        return SnapshotStream(call, self._maintenance, self._tasks)
+        return SnapshotStream(call, self._maintenance, self._tasks, self._dispatcher.recheck_of(call))
 
 
 class SnapshotStream:
     """One download. The next blobs are read when the transport has room."""
 
-    def __init__(self, call: Call, maintenance: Maintenance, tasks: TaskOwner) -> None:
+    def __init__(self, call: Call, maintenance: Maintenance, tasks: TaskOwner, recheck: Recheck) -> None:
+        self._recheck = recheck
         self._call = call
         self._maintenance = maintenance
         self._tasks = tasks
@@ -143,12 +145,15 @@ class SnapshotStream:
         self._has_room.set()
 
     async def _send(self) -> None:
+        self._recheck()  # the request may come long after the headers
         blobs = self._maintenance.snapshot()
         count = 0
         try:
             async for response in blobs:
                 if self._call.closed:
                     break
+                if count == 0:
+                    self._recheck()  # the content is decided by now, so later changes do not end a backup
                 count += 1
                 has_room = self._call.write(response.SerializeToString())  # like etcd, no header
                 if not has_room and count % QUEUED_BLOBS == 0:

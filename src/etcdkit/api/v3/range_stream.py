@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import closing
 from typing import Final, Protocol
 
 from etcdkit.api.v3.header import HeaderEncoder
@@ -74,21 +75,27 @@ class RangeStreamApi:
         self._check_leader(call)
         if not request.serializable or self._permission.is_pending(call):
             await self._reader.wait_linearizable()
-        auth_revision = self._permission.check_range(call, request.key, request.range_end)
-        steps = chunk_steps(self._store, request)
-        try:
-            while await self._queue_in_turn(waiting, steps):
+        self._permission.check_range(call, request.key, request.range_end)
+        auth_revision = 0  # of the first message that was built with authentication on
+        with closing(chunk_steps(self._store, request)) as steps:
+            while True:
+                await self._wait_budget(call)
+                if auth_revision:
+                    self._permission.check_unchanged(auth_revision)
+                else:
+                    auth_revision = self._permission.check_range(call, request.key, request.range_end)
+                if not self._queue_next(waiting, steps):
+                    return
                 await waiting.wait_room()
                 await asyncio.sleep(0)  # let other work run between two chunks
                 self._check_leader(call)
-                self._permission.check_unchanged(auth_revision)
-        finally:
-            steps.close()
 
-    async def _queue_in_turn(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
-        """Build and send the next message once there is room; return whether there was one."""
-        claim = await wait_granted((waiting.call.accounts or self._budget.common).streams, CHUNK_BYTES)
+    async def _wait_budget(self, call: Call) -> None:
+        claim = await wait_granted((call.accounts or self._budget.common).streams, CHUNK_BYTES)
         claim.release()  # the transport counts the message, in this same turn
+
+    def _queue_next(self, waiting: WaitingCall, steps: ChunkSteps) -> bool:
+        """Build and send the next message; return whether there was one."""
         message = self._next_message(steps)
         if message:
             waiting.queue(message)

@@ -30,6 +30,7 @@ from etcdkit.base.errors import (
 )
 from etcdkit.base.log import log_warn
 from etcdkit.pb import membership_pb2
+from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.state.members import ClusterMembership
 from etcdkit.state.members.versions import MinorVersion, parse_version
 from etcdkit.state.request import proposal as kinds
@@ -57,21 +58,22 @@ class Downgrades:
         self._membership = membership
         self._log = log
 
-    async def validate(self, version: str) -> str:
-        await self._check(version)
+    async def validate(self, version: str, recheck: Recheck = always_permitted) -> str:
+        await self._check(version, recheck)
         return self._shown_version()
 
-    async def enable(self, version: str, auth_info: AuthInfo | None = None) -> str:
+    async def enable(self, version: str, auth_info: AuthInfo | None = None, recheck: Recheck = always_permitted) -> str:
         try:
-            target = await self._check(version)
+            target = await self._check(version, recheck)
             await self._set(membership_pb2.DowngradeInfoSetRequest(enabled=True, ver=target.full.encode()), auth_info)
         except EtcdError as error:
             log_warn(self._log, "reject downgrade request", error=error.text)
             raise
         return self._shown_version()
 
-    async def cancel(self, auth_info: AuthInfo | None = None) -> str:
+    async def cancel(self, auth_info: AuthInfo | None = None, recheck: Recheck = always_permitted) -> str:
         await self._proposer.wait_linearizable()
+        recheck()
         if self._membership.downgrade_target:
             await self._set(membership_pb2.DowngradeInfoSetRequest(enabled=False), auth_info)
         elif self._membership.behavior.refuses_needless_cancel:
@@ -82,9 +84,10 @@ class Downgrades:
         version = self._membership.version
         return version.removesuffix(".0") if self._membership.behavior.has_short_downgrade_version else version
 
-    async def _check(self, version: str) -> MinorVersion:
+    async def _check(self, version: str, recheck: Recheck) -> MinorVersion:
         target = parse_target(version)
         await self._proposer.wait_linearizable()
+        recheck()
         if not self._membership.version:
             raise ClusterVersionUnavailable(code=self._membership.behavior.not_capable_code)
         current = parse_version(self._membership.version)

@@ -30,6 +30,8 @@ class ApiListener:
     is_wanted: Callable[[int], bool] = lambda call_id: True
     # Whether a request need not be started. The clean-up after a cancelled Lock call must run, but is not wanted.
     is_cancelled: Callable[[int], bool] = lambda call_id: False
+    # Raises EtcdError if a call that has waited has lost its permission. That refuses only the call.
+    recheck: Callable[[int], None] = lambda call_id: None
     # The accounts of the call's connection in the memory budget, if it has one.
     find_accounts: Callable[[int], Accounts | None] = lambda call_id: None
     cork: Callable[[], None] = _nothing  # more will be written in this turn

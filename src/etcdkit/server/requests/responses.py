@@ -14,6 +14,7 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.server.requests.listener import ApiListener
+from etcdkit.server.requests.recheck import Recheck, always_permitted, find_refusal
 from etcdkit.server.requests.request_times import RequestTimes
 from etcdkit.state.apply.applier import Result
 from etcdkit.state.mvcc.answer import Answer
@@ -40,6 +41,7 @@ class Responses:
         self._loop = loop
         self._own_waiters: dict[int, Callable[[Result], None]] = {}
         self._own_wanted: dict[int, IsWanted] = {}  # Invariant: has the keys of `_own_waiters`.
+        self._own_rechecks: dict[int, Recheck] = {}  # Invariant: the same.
         self._next_own_call_id = -1
         self.is_stopped = False  # new requests are refused
         self.connect(ApiListener())
@@ -49,6 +51,7 @@ class Responses:
         self._deliver, self.cork = listener.deliver, listener.cork
         self._is_wanted, self._is_cancelled = listener.is_wanted, listener.is_cancelled
         self._find_accounts = listener.find_accounts
+        self._recheck = listener.recheck
 
     def is_wanted(self, call_id: int) -> bool:
         """Return whether the caller still waits: it has not cancelled, and its deadline has not passed."""
@@ -59,19 +62,31 @@ class Responses:
         """Return whether a request that has not started yet need not run."""
         return self._is_cancelled(call_id) if call_id > NO_CALL else not self.is_wanted(call_id)
 
+    def find_refusal(self, call_id: int) -> EtcdError | None:
+        """Return the error for a request that has lost its permission while it waited."""
+        return find_refusal(self._own_rechecks.get(call_id) or partial(self._recheck, call_id))
+
     def get_accounts(self, call_id: int) -> Accounts:
         return self._find_accounts(call_id) or self.budget.common
 
-    def own_call_id(self, on_result: Callable[[Result], None], is_wanted: IsWanted = always_wanted) -> int:
+    def own_call_id(
+        self,
+        on_result: Callable[[Result], None],
+        is_wanted: IsWanted = always_wanted,
+        recheck: Recheck = always_permitted,
+    ) -> int:
         call_id = self._next_own_call_id
         self._next_own_call_id -= 1
         self._own_waiters[call_id] = on_result
         self._own_wanted[call_id] = is_wanted
+        self._own_rechecks[call_id] = recheck
         return call_id
 
-    def own_future(self, is_wanted: IsWanted = always_wanted) -> tuple[int, asyncio.Future[Answer]]:
+    def own_future(
+        self, is_wanted: IsWanted = always_wanted, recheck: Recheck = always_permitted
+    ) -> tuple[int, asyncio.Future[Answer]]:
         future: asyncio.Future[Answer] = self._loop.create_future()
-        return self.own_call_id(partial(settle, future), lambda: not future.done() and is_wanted()), future
+        return self.own_call_id(partial(settle, future), lambda: not future.done() and is_wanted(), recheck), future
 
     def deliver(self, results: list[tuple[int, Result]]) -> None:
         if self.times is not None:
@@ -86,6 +101,7 @@ class Responses:
         on_result = self._own_waiters.pop(call_id, None)
         if on_result is not None:
             del self._own_wanted[call_id]
+            del self._own_rechecks[call_id]
             on_result(result)
         return call_id <= NO_CALL
 

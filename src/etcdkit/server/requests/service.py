@@ -2,7 +2,8 @@
 
     submit(call_id, kind, request, body)  ...  deliver([(call_id, Answer | EtcdError), ...])
 
-While authentication is on, client requests have auth info. Their permissions are checked when they are applied.
+While authentication is on, client requests have auth info. Their permissions are checked when they are applied,
+and their tokens again after a wait and before a retry (see `recheck`).
 
 The writes of clients wait for their admission (see `write_admission`). The member's own requests never wait: they are
 refused if too many committed entries are not applied yet. Any request is refused if it is too large, or if
@@ -28,6 +29,7 @@ from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.requests.apply_times import OPERATIONS
 from etcdkit.server.requests.quota import Quota
 from etcdkit.server.requests.reads import Reads
+from etcdkit.server.requests.recheck import Recheck
 from etcdkit.server.requests.responses import NO_CALL, IsWanted, Responses, always_wanted
 from etcdkit.server.requests.timeout_reasons import NeverProposed, TimeoutReasons
 from etcdkit.server.requests.write_admission import UNAPPLIED_ENTRIES_MAX, WriteAdmission
@@ -163,12 +165,14 @@ class Service:
         self._raft_loop.propose(entry if may_retry else Entry(data=entry.data))
         return future
 
-    def propose_v2(self, request: RequestV2, on_result: Callable[[Result], None], is_wanted: IsWanted) -> None:
+    def propose_v2(
+        self, request: RequestV2, on_result: Callable[[Result], None], is_wanted: IsWanted, recheck: Recheck
+    ) -> None:
         """Propose a request of a v2 client. `on_result` gets a V2Answer, or an EtcdError.
 
         An exception in `on_result` stops the member.
         """
-        self.submit_v2(self._responses.own_call_id(on_result, is_wanted), request)
+        self.submit_v2(self._responses.own_call_id(on_result, is_wanted, recheck), request)
 
     def submit_v2(self, call_id: int, request: RequestV2) -> None:
         """As `submit`, for a request of a v2 client."""
@@ -228,9 +232,11 @@ class Service:
         self.submit(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
-    async def call_for_client(self, kind: int, request: Any, auth_info: AuthInfo | None, is_wanted: IsWanted) -> Answer:
+    async def call_for_client(
+        self, kind: int, request: Any, auth_info: AuthInfo | None, is_wanted: IsWanted, recheck: Recheck
+    ) -> Answer:
         """As `call`, but wait for admission. Go's client ends its watches if a login gets `too many requests`."""
-        call_id, future = self._responses.own_future(is_wanted)
+        call_id, future = self._responses.own_future(is_wanted, recheck)
         self._submit_in_turn(call_id, kind, request, request.SerializeToString(), auth_info)
         return await future
 
@@ -274,7 +280,9 @@ class Service:
 
     def is_wanted(self, request_id: int) -> bool:
         call_id = self._waiting.get(request_id, NO_CALL)
-        return call_id != NO_CALL and self._responses.is_wanted(call_id)
+        if call_id == NO_CALL or not self._responses.is_wanted(call_id):
+            return False
+        return self._responses.find_refusal(call_id) is None
 
     # -- called by the server
 

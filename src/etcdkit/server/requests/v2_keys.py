@@ -28,6 +28,7 @@ from etcdkit.base.log import log_warn
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.membership.newer_members import ASK_POLL_SECONDS, ASK_SECONDS_MAX, NewerMembers, V2Unsupported
 from etcdkit.server.membership.v2_agreement import V2Agreement
+from etcdkit.server.requests.recheck import Recheck, always_permitted, find_refusal
 from etcdkit.server.requests.responses import IsWanted, always_wanted, settle
 from etcdkit.server.requests.service import Service
 from etcdkit.state.apply.applier import Result
@@ -97,7 +98,11 @@ class V2Keys:
         self._v2store.watchers.remove(watcher)
 
     def propose(
-        self, request: RequestV2, respond: Callable[[Result], None], is_wanted: IsWanted = always_wanted
+        self,
+        request: RequestV2,
+        respond: Callable[[Result], None],
+        is_wanted: IsWanted = always_wanted,
+        recheck: Recheck = always_permitted,
     ) -> None:
         """Propose a request. `respond` gets a V2Answer, or an EtcdError, in a later turn.
 
@@ -109,32 +114,44 @@ class V2Keys:
             raise NoSpace
         if request.prev_exist and not request.value and self.may_update_directories():
             request.time_ns = self.wall_ns()
-        self._propose_if_safe(request, partial(self._respond_later, respond), is_wanted, ASK_SECONDS_MAX)
+        if request.method == "QGET":
+            respond = partial(_respond_if_permitted, respond, recheck)
+        self._propose_if_safe(request, partial(self._respond_later, respond), is_wanted, recheck, ASK_SECONDS_MAX)
 
     def _propose_if_safe(
-        self, request: RequestV2, on_result: Callable[[Result], None], is_wanted: IsWanted, seconds: float
+        self,
+        request: RequestV2,
+        on_result: Callable[[Result], None],
+        is_wanted: IsWanted,
+        recheck: Recheck,
+        seconds: float,
     ) -> None:
         """Propose a request that stops no member. Wait up to `seconds` for the versions of the members."""
         if seconds > 0 and self._newer.is_asking:
             left = seconds - ASK_POLL_SECONDS
-            self._loop.call_later(ASK_POLL_SECONDS, self._propose_if_safe, request, on_result, is_wanted, left)
+            self._loop.call_later(ASK_POLL_SECONDS, self._propose_if_safe, request, on_result, is_wanted, recheck, left)
             return
         try:
             self._newer.check_v2()
         except V2Unsupported as error:
             on_result(error)
             return
-        if self.agreement.is_needed:
+        refusal = find_refusal(recheck)
+        if refusal is not None:
+            on_result(refusal)
+        elif self.agreement.is_needed:
             self.agreement.compare(
-                lambda error: on_result(error) if error else self._propose_if_safe(request, on_result, is_wanted, 0)
+                lambda error: (
+                    on_result(error) if error else self._propose_if_safe(request, on_result, is_wanted, recheck, 0)
+                )
             )
         else:
-            self._service.propose_v2(request, on_result, is_wanted)
+            self._service.propose_v2(request, on_result, is_wanted, recheck)
 
-    async def call(self, request: RequestV2) -> Answer:
+    async def call(self, request: RequestV2, recheck: Recheck = always_permitted) -> Answer:
         """Propose a request and return its V2Answer. Raise EtcdError."""
         future: asyncio.Future[Answer] = self._loop.create_future()
-        self.propose(request, partial(settle, future), lambda: not future.done())
+        self.propose(request, partial(settle, future), lambda: not future.done(), recheck)
         return await future
 
     def _respond_later(self, respond: Callable[[Result], None], result: Result) -> None:
@@ -177,6 +194,11 @@ class V2Keys:
         """Raise Stopped after a failure, because memory may be ahead of the disk."""
         if self._service.is_stopped:
             raise Stopped
+
+
+def _respond_if_permitted(respond: Callable[[Result], None], recheck: Recheck, result: Result) -> None:
+    """A quorum read gets its data when it is applied, and apply knows no v2 users."""
+    respond(find_refusal(recheck) or result)
 
 
 def _may_grow(request: RequestV2) -> bool:

@@ -106,8 +106,9 @@ class WriteAdmission:
             call_id = self._granted.popleft()
             if call_id not in self._waiting:
                 continue
-            if self._responses.is_cancelled(call_id):
-                self._refuse(call_id, Canceled())
+            refusal = Canceled() if self._responses.is_cancelled(call_id) else self._responses.find_refusal(call_id)
+            if refusal is not None:
+                self._refuse(call_id, refusal)
             else:
                 _, propose = self._waiting.pop(call_id)
                 propose()

@@ -20,6 +20,7 @@ from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
 from etcdkit.server.requests.quota import Quota
+from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.server.snapshot.backend_jobs import wait_job
 from etcdkit.server.snapshot.export_stream import ExportStream
 from etcdkit.server.upkeep.schedule import TaskSchedule
@@ -131,10 +132,11 @@ class Maintenance:
                         return result
                     await asyncio.sleep(0)
 
-    async def defragment(self) -> None:
+    async def defragment(self, recheck: Recheck = always_permitted) -> None:
         """Give free space back to the file system. Other requests are served meanwhile."""
         compacted = self._store.compact_revision
         async with self._run(Task.DEFRAGMENTATION, "defragmentation"):
+            recheck()
             has_overtaken = self._store.is_compacting and self._store.compaction.revision <= compacted
             await self._defragment()
         if has_overtaken:

@@ -201,9 +201,7 @@ def test_a_wide_nested_transaction_is_checked_in_later_turns(tmp_path):
         wide = [RequestOp(request_txn=level.SerializeToString()) for level in levels]
         async with open_api(tmp_path) as api:
             server = api.server
-            kv = KvApi(
-                server.service, server.reads, api.dispatcher, api.header, server.upkeep.compactions, txn_ops_max=128
-            )
+            kv = KvApi(server.reads, api.dispatcher, api.header, server.upkeep.compactions, txn_ops_max=128)
             refused = UnaryCall(TxnRequest(success=[*wide, put_op(b"2499")]).SerializeToString())
             kv.txn(refused)
             assert not refused.is_answered

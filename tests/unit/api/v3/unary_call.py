@@ -84,9 +84,7 @@ class Api:
             get_revision=lambda: server.store.current_revision,
         )
         self.dispatcher = dispatcher
-        self.kv = KvApi(
-            server.service, server.reads, self.dispatcher, self.header, server.upkeep.compactions, txn_ops_max=4
-        )
+        self.kv = KvApi(server.reads, self.dispatcher, self.header, server.upkeep.compactions, txn_ops_max=4)
         self.lease = LeaseApi(
             self.dispatcher,
             self.header,

@@ -41,5 +41,5 @@ def test_each_turn_corks_then_delivers_then_flushes(tmp_path: Path) -> None:
             delivered = steps.index("deliver [5]")
             assert steps[delivered - 1 : delivered + 2] == ["cork", "deliver [5]", "flush"]
 
-    assert len(dataclasses.fields(listener)) == 12
+    assert len(dataclasses.fields(listener)) == 13
     run(scenario())

@@ -84,6 +84,28 @@ class AuthInterceptor:
             return handler
         return lambda call: self._open_stream(rule, handler, call)
 
+    def recheck(self, call: Call) -> None:
+        """Raise EtcdError if a call has lost its permission. It may have arrived while authentication was off."""
+        if not self._auth.is_enabled:
+            return
+        rule = RPC_BY_PATH[call.path].permission
+        if rule in (OPEN, INNER):
+            return
+        user = call.user
+        if not isinstance(user, AuthInfo):
+            auth_info = self._authenticator.identify(call)
+        elif not user.is_valid:
+            return  # the service refuses it, after other errors
+        elif user.revision == self._auth.revision:
+            auth_info = user  # nothing has changed, so its token may expire during a long wait
+        else:
+            auth_info = self._authenticator.identify(call)
+        if rule == BY_STATE:
+            check_valid(auth_info)
+        else:
+            self._check(_alarm_rule(call) if rule == ROOT_TO_WRITE else rule, auth_info)
+        call.user = auth_info
+
     def _is_ahead(self, call: Call) -> bool:
         """Return whether the call's token names an entry that is not applied here yet."""
         return self._authenticator.pending_index(call) > self._progress.applied_index
