@@ -154,11 +154,14 @@ class Dispatcher:
         # Not a nested function: mypyc compiles those into reference cycles, which would keep the call's connection.
         try:
             self.recheck(call)
+        except EtcdError:
+            work.close()
+            raise
+        try:
             message = await work
             if RPC_BY_PATH[call.path].effect == READ:
                 self.recheck(call)
         except EtcdError:
-            work.close()  # it may not have started
             self._tell_if_slow(call, began)
             raise
         self._tell_if_slow(call, began)
