@@ -6,7 +6,7 @@
         await stream.send(message)
         while (answer := await stream.receive()) is not None: ...
 
-A handler sees an ordinary `Call` with the metadata and the peer address of the origin, which is the request from
+A handler sees an ordinary `Call` with the metadata, address and certificate of the origin, which is the request from
 outside. So permissions are checked as if that client had called the method itself.
 
 Rules
@@ -53,6 +53,8 @@ class Origin(Protocol):
 
     def metadata(self, name: bytes) -> bytes | None: ...
 
+    def peer_common_name(self) -> bytes | None: ...
+
 
 class WebOrigin:
     """The base of the origins that are HTTP requests."""
@@ -62,6 +64,10 @@ class WebOrigin:
         self.peer = peer
         self.common_name = common_name  # of the client's certificate: it names the client, but is never its user
         self.accounts: Accounts | None = None
+
+    def peer_common_name(self) -> bytes | None:
+        """Return None: the gateway must not pass on a common name (CVE-2018-16886)."""
+        return None
 
 
 class LocalMethods:
@@ -162,8 +168,7 @@ class LocalCall:
         return self
 
     def peer_common_name(self) -> bytes | None:
-        """Return None: the gateway must not pass on a common name (CVE-2018-16886)."""
-        return None
+        return self.origin.peer_common_name()
 
     def metadata(self, name: bytes) -> bytes | None:
         return self.origin.metadata(name)
