@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.errors import EtcdError
+from etcdkit.base.errors import EtcdError, UserEmpty
 from etcdkit.base.urls import parse_url
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.embed.settings.config import Config
@@ -20,6 +20,7 @@ from etcdkit.transport.tls import Credentials, TlsFilesError, TlsSettings
 # For a login and a read. A member that is down costs this time before the next one is asked.
 LIST_SECONDS_MAX: Final = 4.0
 BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
+NO_PASSWORD_TEXT: Final = "this member has TLS settings, so it sends no password to an http URL; advertise an https URL"
 
 
 class GrpcClusterClient:
@@ -41,6 +42,10 @@ class GrpcClusterClient:
             ),
             log,
         )
+        # A --cert-file alone may be for a listener that members do not use.
+        advertises_tls = any(parse_url(url).is_secure for url in config.advertise_client_urls)
+        has_client_pair = has_own_pair or bool(client_tls.client_cert_file)
+        self._expects_tls = advertises_tls or has_client_pair or bool(self._credentials.settings.trusted_ca_file)
 
     async def list_members(self, url: str) -> RemoteCluster:
         async with self._connect(url) as client:
@@ -64,18 +69,25 @@ class GrpcClusterClient:
     async def _connect(self, url: str) -> AsyncIterator[AsyncRpcClient]:
         config = self._config
         try:
+            # Such a URL is still asked: it works while authentication is off.
+            user = "" if self._expects_tls and parse_url(url).scheme == "http" else config.auto_join_user
             context = self._credentials.grpc_context() if parse_url(url).is_secure else None
-            password = read_password(config.auto_join_password_file) if config.auto_join_user else b""
+            password = read_password(config.auto_join_password_file) if user else b""
         except (OSError, TlsFilesError, ValueError) as error:
             raise EtcdError(str(error)) from None
         async with AsyncRpcClient(
             [url],
             command_timeout=config.request_timeout_seconds + LIST_SECONDS_MAX,
             ssl_context=context,
-            user=config.auto_join_user.encode(errors="surrogateescape"),
+            user=user.encode(errors="surrogateescape"),
             password=password,
         ) as client:
-            yield client
+            try:
+                yield client
+            except UserEmpty:
+                if user != config.auto_join_user:
+                    raise EtcdError(NO_PASSWORD_TEXT) from None
+                raise
 
 
 def read_password(path: str) -> bytes:
