@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Sequence
+from functools import partial
 
 from starlette.requests import Request
 from starlette.responses import Response
@@ -15,22 +16,29 @@ from starlette.types import ASGIApp
 
 from etcdkit.api.ops.peer import build_peer_app
 from etcdkit.api.ops.peer_leases import lease_routes
-from etcdkit.api.ops.peer_members import PeerHandlers, member_routes
-from etcdkit.base.errors import EtcdError
+from etcdkit.api.ops.peer_members import PeerHandlers, Promoter, member_routes
+from etcdkit.base.errors import EtcdError, PermissionDenied
 from etcdkit.base.ids import format_id
 from etcdkit.embed.auto_join.survey import survey_route
 from etcdkit.embed.self_repair.donor import Donor
 from etcdkit.server.membership.leader_placement import RANK_PATH
+from etcdkit.server.membership.peer_requests import PromoterUnknown
 from etcdkit.server.membership.v2_agreement import V2_INDEX_PATH
 from etcdkit.server.server import Server
 from etcdkit.state.members import Member
 
 
-def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | None = None) -> ASGIApp:
-    """Return the application for requests of other members. `founders`, `token`: see `auto_join.survey`."""
+def build_peer_api(
+    server: Server, founders: Sequence[str] = (), token: str | None = None, *, identifies_members: bool = False
+) -> ASGIApp:
+    """Return the application for requests of other members.
 
-    async def promote(member_id: int) -> Sequence[dict[str, object]]:
-        return _records(await server.cluster.reconfiguration.promote_as_leader(member_id))
+    `founders`, `token`: see `auto_join.survey`. `identifies_members`: see `peer_access`.
+    """
+
+    async def promote(member_id: int, promoter: Promoter) -> Sequence[dict[str, object]]:
+        check_user = partial(_check_promoter, server, promoter, identifies_members=identifies_members)
+        return _records(await server.cluster.reconfiguration.promote_as_leader(member_id, check_user))
 
     async def is_downgrading() -> bool:
         await server.service.wait_linearizable()
@@ -73,6 +81,20 @@ def build_peer_api(server: Server, founders: Sequence[str] = (), token: str | No
             Route(V2_INDEX_PATH, report_v2_index),
         ],
     )
+
+
+def _check_promoter(server: Server, promoter: Promoter, *, identifies_members: bool) -> None:
+    """Raise PromoterUnknown or PermissionDenied, unless the request may change the members."""
+    auth = server.auth
+    if not auth.is_enabled:
+        return
+    if not promoter.token and promoter.has_peer_certificate and identifies_members:
+        return  # That member has checked its client. Upstream and earlier releases do not understand PromoterUnknown.
+    user = auth.tokens.find(promoter.token, auth.revision) if promoter.token else None
+    if user is None:
+        raise PromoterUnknown
+    if not auth.is_admin(user):
+        raise PermissionDenied
 
 
 def _records(members: Iterable[Member]) -> list[dict[str, object]]:

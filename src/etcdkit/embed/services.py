@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from etcdkit.api.v2.leader_since import LeaderSince
 from etcdkit.base.errors import Stopped
-from etcdkit.base.log import log_info
+from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.tasks import run_on_thread
 from etcdkit.embed.drain import is_open_ended, wait_last_answers
 from etcdkit.embed.grpc_methods import GuardedScheduler, build_grpc_api
+from etcdkit.embed.peer_refusal import build_refusing_server
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.feature_gates import stage_of
 from etcdkit.embed.tls import MemberTls
@@ -55,6 +56,7 @@ class Services:
         self._tls = tls
         self._loop = loop
         self._bridges: list[HttpBridge] = []
+        self._refusing: list[GrpcServer] = []
         api = self._api = build_grpc_api(server, config, GuardedScheduler(loop, server.raft_loop))
         if tracing is not None:
             api.interceptors.put_first(tracing.interceptor.wrap)
@@ -131,9 +133,18 @@ class Services:
     def _peer_muxes(self, tls: MemberTls) -> list[Mux]:
         muxes = []
         for url in self._config.listen_peer_urls:
-            # Up to 3.5, etcd's peer port serves gRPC, too.
+            grpc = self._grpc
+            if not tls.peer_access.serves_clients(url):
+                log_warn(
+                    self._server.log,
+                    "the peer port is less protected than the client port, and does not serve the client API",
+                    peer_url=url,
+                    advice="admit only members: use --peer-client-cert-auth, with a peer CA or --peer-cert-allowed-cn",
+                )
+                grpc = build_refusing_server(self._api.methods, self._loop)
+                self._refusing.append(grpc)
             secure = tls.peer_server(url)
-            http2 = self._grpc if secure is None else BridgedGrpc(self._grpc, self._bridge(lambda web: web.peers_app))
+            http2 = grpc if secure is None else BridgedGrpc(grpc, self._bridge(lambda web: web.peers_app))
             muxes.append(
                 self._mux(
                     http2=http2,
@@ -241,6 +252,8 @@ class Services:
         if self._web is not None:
             self._web.abort()
         self._peers.abort()
+        for grpc in self._refusing:
+            grpc.abort()
         if self._api.traffic.audit is not None:
             self._api.traffic.audit.close()
 

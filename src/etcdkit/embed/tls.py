@@ -19,6 +19,7 @@ from typing import Final
 
 from etcdkit.base.log import log_info, log_warn
 from etcdkit.base.urls import is_address, parse_url
+from etcdkit.embed.peer_access import PeerAccess
 from etcdkit.embed.self_signed import ensure_self_signed
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.settings.errors import StartError
@@ -66,6 +67,7 @@ class MemberTls:
             _check_own_certificate(self._clients, config, log, is_peer=False)
         if _has_tls((*config.listen_client_http_urls, *config.listen_metrics_urls)):
             _check(self._http1)
+        self.peer_access = PeerAccess(config.listen_client_urls, clients=self._clients, peers=self.peers)
 
     async def fetch(
         self,

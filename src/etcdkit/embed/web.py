@@ -59,7 +59,10 @@ class Web:
             budget=server.budget,
         )
         self.peers_app = build_peer_api(
-            server, TicketFile(config.member_path).load().founders, _find_token(server, config)
+            server,
+            TicketFile(config.member_path).load().founders,
+            _find_token(server, config),
+            identifies_members=tls.peer_access.identifies_members,
         )
         self.peers = HttpServer(self.peers_app, loop=loop)
         self.metrics = HttpServer(build_metrics_app(ops, server.log), loop=loop)

@@ -434,8 +434,10 @@ def test_keys_at_the_peer_port(tmp_path, executable):
     flags += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
     with start_reference_etcd(tmp_path, binary=executable or ours_binary("etcd"), flags=flags, wait=False):
         mine = (f"--cert={own.cert}", f"--key={own.key}")
-        found = report(Target([url], ca=str(authority.cert)), ["authentication"], only("authentication"), *mine)
-    assert found["authentication"]["text"].startswith("The peer port serves keys")
+        expected = ["authentication"] if executable else []  # ours refuses clients there
+        found = report(Target([url], ca=str(authority.cert)), expected, only("authentication"), *mine)
+    if executable:
+        assert found["authentication"]["text"].startswith("The peer port serves keys")
 
 
 @pytest.mark.parametrize("executable", ["ours", "3.5.36"], indirect=True)

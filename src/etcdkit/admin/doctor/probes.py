@@ -86,7 +86,7 @@ async def find_open_apis(url: str, seconds: float, *, uses_tls: bool, is_peer: b
         try:
             await client.kv.get(b"\0", count_only=True, serializable=True)
         except EtcdError as error:
-            if may_be_silent or isinstance(error, PermissionDenied | UserEmpty | UserNotFound):
+            if may_be_silent or error.code == PermissionDenied.code or isinstance(error, UserEmpty | UserNotFound):
                 return False, has_v2_keys
             raise ConnectionError(str(error)) from None
     return True, has_v2_keys

@@ -1,7 +1,7 @@
 """The calls of a member's dashboard: in process to the member itself, over the network to the others.
 
     page > member a > its own handlers
-                    > peer port of member b, which serves gRPC, too (Go's up to 3.5, without TLS); else its client port
+                    > peer port of member b, if it serves gRPC (see embed.peer_access); else its client port
 
 The user's token goes along, and a token that one member gave out counts at all. So each member decides by the roles of
 the page's user, never by the certificate with which its peer connects: a token counts more than a certificate, so there
@@ -18,10 +18,10 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
-from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
+from etcdkit.api.dashboard.member_route import STATUS_ONLY, MemberAddress, MemberRoute
 from etcdkit.api.v3.local import LocalMethods, WebOrigin
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
-from etcdkit.client.rpc.method import WATCH_PATH, Answer, Method
+from etcdkit.client.rpc.method import MAINTENANCE_STATUS, WATCH_PATH, Answer, Method
 from etcdkit.client.rpc.patience import wait_admitted
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import MemberIdentity
@@ -29,6 +29,7 @@ from etcdkit.transport.grpc.channel import Channel
 from etcdkit.transport.tls.connection import TlsRefused
 
 MakeContext = Callable[[], ssl.SSLContext]
+Metadata = list[tuple[bytes, bytes]]
 
 CONNECT_SECONDS_MAX: Final = 2.0
 # How long a call waits if the user is above the limits for one client.
@@ -109,18 +110,21 @@ class MemberCalls(WebOrigin):
         if at is None or at.ID == self._identity.member_id:
             send = partial(self._methods.unary, target.path, request.SerializeToString(), self)
             return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
-        return await self._route(at).call(target, request)
+        fields = self._fields()
+        if target.path == MAINTENANCE_STATUS.path:
+            fields.append((STATUS_ONLY, b"true"))
+        return await self._route(at, fields).call(target, request)
 
-    def _route(self, member: rpc.Member) -> MemberRoute:
+    def _route(self, member: rpc.Member, fields: Metadata) -> MemberRoute:
         addresses = [MemberAddress(url, is_peer=True) for url in member.peerURLs]
         addresses += [MemberAddress(url) for url in member.clientURLs]
         usable = [address for address in addresses if urlsplit(address.url).scheme in ("http", "https")]
         identity = MemberIdentity(cluster_id=self._identity.cluster_id, member_id=member.ID)
-        return MemberRoute(identity, usable, self._send, self._peers.last_used)
+        return MemberRoute(identity, usable, partial(self._send, fields), self._peers.last_used)
 
-    async def _send(self, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
+    async def _send(self, fields: Metadata, address: MemberAddress, target: Method[Answer], request: Message) -> Answer:
         channel = await self._peers.connect(address)
-        send = partial(channel.unary, target.path, request.SerializeToString(), None, self._fields())
+        send = partial(channel.unary, target.path, request.SerializeToString(), None, fields)
         return target.answer.FromString(await wait_admitted(send, LIMITED_SECONDS_MAX))
 
     async def stream(self, path: bytes, request: Message, at: rpc.Member | None = None) -> AsyncGenerator[bytes, None]:
@@ -132,7 +136,7 @@ class MemberCalls(WebOrigin):
                 while (message := await own.receive()) is not None:
                     yield message
             return
-        channel = await self._peers.connect(await self._route(at).locate())
+        channel = await self._peers.connect(await self._route(at, self._fields()).locate())
         remote = await channel.stream(path, self._fields())
         try:
             await remote.write(request.SerializeToString())
@@ -149,5 +153,5 @@ class MemberCalls(WebOrigin):
     async def has_v2_keys(self) -> bool:
         return self._has_v2_keys
 
-    def _fields(self) -> list[tuple[bytes, bytes]]:
+    def _fields(self) -> Metadata:
         return [(b"token", self._token or NO_TOKEN)]

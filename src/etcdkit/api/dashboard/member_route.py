@@ -15,6 +15,8 @@ from etcdkit.pb.member_identity import STATUS_PROBES, MemberIdentity, WrongMembe
 
 # These calls change nothing, and their responses have a header. So they may reach another member first.
 _CHECKED_AFTERWARDS: Final = (MAINTENANCE_STATUS.path, TRAFFIC_TOP.path)
+# Metadata of a Status call that is no probe for another call. Even a peer port without the client API answers it.
+STATUS_ONLY: Final = b"etcdkit-status-only"
 
 
 class MemberAddress(NamedTuple):

@@ -1,6 +1,7 @@
 """Cluster requests between members: promote a learner, hash the key-value history, ask whether a downgrade is active.
 
-    POST /members/promote/<decimal id>   members as JSON; 404 unknown, 412 not a learner or too far behind, 408 timeout
+    POST /members/promote/<decimal id>   members as JSON; 404 unknown, 412 not a learner or too far behind, 408 timeout,
+                                         401 no valid token in Authorization, 403 not root (upstream: 500 for both)
     GET  /members/hashkv                 {"revision":N}  ->  {"header":{...},"hash":N,"compact_revision":N}
                                          400 compacted or future revision, 412 wrong cluster
     GET  /downgrade/enabled              true or false
@@ -22,6 +23,7 @@ from starlette.routing import BaseRoute, Route
 
 from etcdkit.api.ops.app import ANY_METHOD
 from etcdkit.api.ops.bodies import read_body
+from etcdkit.api.ops.middleware import COMMON_NAME
 from etcdkit.api.ops.peer_leases import MALFORMED_TEXT, READING_FAILED_TEXT
 from etcdkit.api.ops.responses import METHOD_NOT_ALLOWED_TEXT, error_response, json_response, members_response, only_get
 from etcdkit.base.errors import (
@@ -31,6 +33,7 @@ from etcdkit.base.errors import (
     LearnerNotReady,
     MemberNotFound,
     MemberNotLearner,
+    PermissionDenied,
     Timeout,
     TimeoutDueToConnectionLost,
     TimeoutDueToLeaderFail,
@@ -38,6 +41,7 @@ from etcdkit.base.errors import (
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_warn
+from etcdkit.server.membership.peer_requests import PromoterUnknown
 from etcdkit.state.mvcc.hash_kv import KvHash
 
 CLUSTER_ID_HEADER: Final = "X-Etcd-Cluster-ID"
@@ -57,13 +61,21 @@ MemberRecords = Sequence[dict[str, object]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Promoter:
+    """Who asks for a promotion."""
+
+    token: bytes  # Of the client whose request is forwarded; may be empty.
+    has_peer_certificate: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PeerHandlers:
     """The functions of this member that the routes call."""
 
     cluster_id: int
     member_id: int
     term: Callable[[], int]
-    promote: Callable[[int], Awaitable[MemberRecords]]  # Raises EtcdError. Returns the new members as JSON objects.
+    promote: Callable[[int, Promoter], Awaitable[MemberRecords]]  # Raises EtcdError. Returns the new members.
     hash_kv: Callable[[int], Awaitable[KvHash]]  # Raises EtcdError.
     is_downgrading: Callable[[], Awaitable[bool]]  # A linearizable read. Raises EtcdError.
 
@@ -91,14 +103,22 @@ class _Endpoints:
         member_id = _find_decimal(text)
         if member_id is None:
             return error_response(f"member {text} not found in cluster", 404, self._cluster)
+        promoter = Promoter(
+            token=request.headers.get("authorization", "").encode("latin-1").removeprefix(b"Bearer "),
+            has_peer_certificate=request.scope.get("state", {}).get(COMMON_NAME) is not None,
+        )
         try:
-            records = await self._handlers.promote(member_id)
+            records = await self._handlers.promote(member_id, promoter)
         except EtcdError as error:
             log_warn(self._log, "failed to promote a member", member_id=format_id(member_id), error=error.text)
             return self._refuse_promotion(error)
         return members_response(records, self._cluster[CLUSTER_ID_HEADER])
 
     def _refuse_promotion(self, error: EtcdError) -> Response:
+        if isinstance(error, PromoterUnknown):
+            return error_response(error.text, 401, self._cluster)
+        if isinstance(error, PermissionDenied):
+            return error_response(error.text, 403, self._cluster)
         if isinstance(error, MemberNotFound):
             return error_response(NOT_FOUND_TEXT, 404, self._cluster)
         if isinstance(error, MemberNotLearner):

@@ -27,6 +27,7 @@ from etcdkit.base.errors import (
     MemberNotFound,
     MemberNotLearner,
     NoLeader,
+    PermissionDenied,
     Timeout,
 )
 from etcdkit.base.ids import format_id
@@ -48,6 +49,12 @@ class MemberLookup(Protocol):
 
 class PeerFailed(Exception):
     """A member sent an unexpected response."""
+
+
+class PromoterUnknown(EtcdError):
+    """The leader would promote the learner, but has no token that it knows."""
+
+    text = "etcdserver: the learner is ready, but its promotion needs a valid token"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -180,7 +187,7 @@ class PromotionForwarding:
     async def __call__(self, member_id: int, token: bytes | None = None) -> tuple[Member, ...]:
         """Return the members after the promotion. Raise EtcdError: the leader's refusal, NoLeader or Timeout.
 
-        `token` is that of the client: a leader of Go's etcd checks its permission again.
+        `token` is that of the client: the leader checks its permission again.
         """
         text = (token or b"").decode("latin-1")
         headers = {"Authorization": text} if text and text.isascii() and text.isprintable() else {}
@@ -202,6 +209,10 @@ class PromotionForwarding:
         answer = await self._fetch(
             url, method="POST", headers=headers, timeout_seconds=timeout_seconds, body_bytes_max=ANSWER_BYTES_MAX
         )
+        if answer.status == 401 and PromoterUnknown.text.encode() in answer.body:
+            raise PromoterUnknown
+        if answer.status == 403 and PermissionDenied.text.encode() in answer.body:
+            raise PermissionDenied
         if answer.status == 408:
             raise Timeout
         if answer.status == 412 and LearnerNotReady.text.encode() in answer.body:

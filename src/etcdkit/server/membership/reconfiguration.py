@@ -34,6 +34,7 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_CONF_CHANGE, Entry
 from etcdkit.server.consensus.loop import RaftLoop
 from etcdkit.server.consensus.raft_node import RaftNode
+from etcdkit.server.membership.peer_requests import PromoterUnknown
 from etcdkit.server.membership.quorum_checks import (
     PeerConnections,
     StartedCount,
@@ -125,15 +126,26 @@ class Reconfiguration:
         try:
             members = await self.promote_as_leader(member_id)
         except NotLeader:
-            return await self._forward_promotion(member_id, token)
+            return await self._promote_as_follower(member_id, token)
         except EtcdError as error:
             self.promotions_failed[error.text] = self.promotions_failed.get(error.text, 0) + 1
             raise
         self.promotions_succeeded += 1
         return members
 
-    async def promote_as_leader(self, member_id: int) -> Members:
-        """Promote a learner to a voter. On other members, raise NotLeader: a request is not forwarded twice."""
+    async def _promote_as_follower(self, member_id: int, token: bytes | None) -> Members:
+        try:
+            return await self._forward_promotion(member_id, token)
+        except PromoterUnknown:
+            # Only this member knows the user: by a certificate, or by a token that has expired unused at the leader.
+            # The leader's other checks have passed, so the change is proposed here, like any other.
+            return await self._change(promote_change(member_id))
+
+    async def promote_as_leader(self, member_id: int, check_user: Callable[[], None] | None = None) -> Members:
+        """Promote a learner to a voter. On other members, raise NotLeader: a request is not forwarded twice.
+
+        `check_user` runs last, so that PromoterUnknown tells a follower that the learner is ready.
+        """
         await self._check_learner_is_ready(member_id)
         if self._is_strict:
             count = count_if_promoted(self._membership.get_members())
@@ -141,6 +153,8 @@ class Reconfiguration:
                 self._warn_of_quorum("promote", count)
                 self._warn_of_request("promote", {"requested_member_remove_id": format_id(member_id)})
                 raise MemberNotEnoughStarted
+        if check_user is not None:
+            check_user()
         return await self._change(promote_change(member_id))
 
     # -- checks

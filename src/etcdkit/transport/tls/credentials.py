@@ -162,6 +162,13 @@ class Credentials:
         ends |= {file.path: find_first_expiry(file.content) for file in own}
         return {path: end for path, end in ends.items() if end is not None}
 
+    def list_authorities(self) -> Sequence[X509Fields]:
+        """Return the certificates of the CA file, if there is one."""
+        with suppress(TlsFilesError):  # files that no port needs are not checked at the start
+            if bundle := self._find_authorities():
+                return read_certificates(bundle.content)
+        return ()
+
     def _find_authorities(self) -> PemFile | None:
         """Return None if the system's CAs count."""
         return self._authorities.get() if self.settings.trusted_ca_file else None

@@ -36,7 +36,7 @@ class Member:
         self.hash_value = hash_value
         self.asked: list[int] = []
 
-    async def promote(self, member_id: int) -> MemberRecords:
+    async def promote(self, member_id: int, promoter) -> MemberRecords:
         self.answer(member_id)
         return MEMBERS
 
