@@ -13,11 +13,11 @@ from __future__ import annotations
 import base64
 import os
 import re
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from typing import IO, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from etcdkit.base import system
 from etcdkit.base.text_encoding import detect_encoding
 
 # A bundle of all public CAs has about 0.3 MB.
@@ -86,7 +86,7 @@ class PemFile(NamedTuple):
         """
         with ExitStack() as stack:
             try:
-                file = stack.enter_context(_open_in_memory())
+                file = stack.enter_context(system.open_in_memory("pem"))
                 file.write(self.content)
                 file.flush()
                 path = f"/proc/self/fd/{file.fileno()}"
@@ -100,14 +100,3 @@ def read_pem(path: str) -> PemFile:
     """Raise OSError."""
     with open(path, "rb") as file:
         return PemFile(path, normalize_pem(file.read(PEM_BYTES_MAX)))
-
-
-def _open_in_memory() -> IO[bytes]:
-    if hasattr(os, "memfd_create"):
-        return open(os.memfd_create("pem"), "wb")
-    if sys.platform != "linux":
-        raise OSError("this system has no files in memory")
-    # A Python that was built for an old C library lacks it, as conda-forge's does.
-    import tempfile
-
-    return tempfile.TemporaryFile(dir="/dev/shm")

@@ -1,7 +1,10 @@
-"""The system calls that only Linux has, each with a fallback for other POSIX systems.
+"""The system calls and constants that not every system or build of Python has, each with a fallback.
 
 Production runs on Linux. The fallbacks let a developer run a member and the pytest fixtures on macOS. Code that only
 reads diagnostics from /proc, and works without them, is not here.
+
+A Python that was built for an old C library, such as conda-forge's, lacks some names even on Linux. So a function is
+looked up before its use, and Linux's constants are numbers here.
 
 Clients import this module for `fsync`, also on Windows, so the import must stay cheap and portable.
 """
@@ -18,7 +21,7 @@ import struct
 import sys
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
-from typing import Final
+from typing import IO, Final
 
 if sys.platform != "win32":
     import fcntl
@@ -28,7 +31,15 @@ IS_LINUX: Final = sys.platform == "linux"
 IS_MACOS: Final = sys.platform == "darwin"
 # The errors of a call that this kernel or file system does not have.
 NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOTSUP, errno.ENOLCK)
+# Linux has the same numbers on all processors.
+_F_OFD_SETLK: Final = 37
+_F_SETPIPE_SZ: Final = 1031
+_RUSAGE_THREAD: Final = 1
 _SYNC_FILE_RANGE_WRITE: Final = 2
+_TCP_KEEPIDLE: Final = 4
+_TCP_KEEPINTVL: Final = 5
+_TCP_USER_TIMEOUT: Final = 18
+_TCP_NOTSENT_LOWAT: Final = 25 if IS_LINUX else getattr(socket, "TCP_NOTSENT_LOWAT", None)
 # About what a socket takes at once. What it does not take is read again.
 _COPY_BYTES_MAX: Final = 256 * 1024
 # Linux cuts a longer hint down to the disk's read-ahead, which has this default.
@@ -53,7 +64,7 @@ def fsync(fd: int) -> None:
 
 def fdatasync(fd: int) -> None:
     """Make the data of a file durable, but perhaps not its times."""
-    if IS_LINUX:
+    if IS_LINUX and hasattr(os, "fdatasync"):
         os.fdatasync(fd)
     else:
         fsync(fd)
@@ -61,7 +72,7 @@ def fdatasync(fd: int) -> None:
 
 def prefetch(fd: int, offset: int, size_bytes: int) -> None:
     """Start to read this range into the page cache. The fallback does nothing."""
-    if IS_LINUX:
+    if IS_LINUX and hasattr(os, "posix_fadvise"):
         with suppress(OSError, OverflowError):  # only a hint: the read reports what is wrong
             end = offset + size_bytes
             for start in range(offset, end, _PREFETCH_BYTES_MAX):
@@ -72,7 +83,7 @@ def enlarge_pipe(fd: int, size_bytes: int) -> None:
     """Let a pipe hold so much, if that is allowed. The fallback keeps the system's size."""
     if IS_LINUX:
         with suppress(OSError):
-            fcntl.fcntl(fd, fcntl.F_SETPIPE_SZ, size_bytes)
+            fcntl.fcntl(fd, _F_SETPIPE_SZ, size_bytes)
 
 
 def start_writeback(fd: int, offset: int, size_bytes: int) -> None:
@@ -95,7 +106,7 @@ def _load_sync_file_range() -> Callable[[int, int, int, int], int]:
 
 def allocate(fd: int, size_bytes: int) -> None:
     """Extend a file to at least this size, and reserve the disk space. The fallback reserves none."""
-    if IS_LINUX:
+    if IS_LINUX and hasattr(os, "posix_fallocate"):
         os.posix_fallocate(fd, 0, size_bytes)
     elif os.fstat(fd).st_size < size_bytes:
         os.ftruncate(fd, size_bytes)
@@ -109,14 +120,25 @@ def take_ofd_lock(fd: int, *, is_shared: bool) -> None:
     if IS_LINUX:
         kind = fcntl.F_RDLCK if is_shared else fcntl.F_WRLCK
         # struct flock of 64-bit Linux: l_type, l_whence, l_start, l_len, l_pid; length 0 is "to the end".
-        fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, 0, 0, 0))
+        fcntl.fcntl(fd, _F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, 0, 0, 0))
 
 
 def send_file(target_fd: int, source_fd: int, offset: int, size_bytes: int) -> int:
     """Send at most this range of a file; return how many bytes were sent."""
-    if IS_LINUX:
+    if IS_LINUX and hasattr(os, "sendfile"):
         return os.sendfile(target_fd, source_fd, offset, size_bytes)
     return os.write(target_fd, os.pread(source_fd, min(size_bytes, _COPY_BYTES_MAX), offset))
+
+
+def open_in_memory(name: str) -> IO[bytes]:
+    """Return a new file that has no path and is on no disk, or raise OSError."""
+    if hasattr(os, "memfd_create"):
+        return open(os.memfd_create(name), "wb")
+    if not IS_LINUX:
+        raise OSError("this system has no files in memory")
+    import tempfile
+
+    return tempfile.TemporaryFile(dir="/dev/shm")
 
 
 # -- sockets
@@ -126,14 +148,21 @@ def set_keepalive(sock: socket.socket, seconds: int) -> None:
     """Send TCP keep-alive probes after this idle time, and at this interval. The fallback keeps the system's times."""
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     if IS_LINUX:
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, seconds)
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, seconds)
+        sock.setsockopt(socket.IPPROTO_TCP, _TCP_KEEPIDLE, seconds)
+        sock.setsockopt(socket.IPPROTO_TCP, _TCP_KEEPINTVL, seconds)
 
 
 def set_user_timeout(sock: socket.socket, milliseconds: int) -> None:
     """Close the connection if sent data is not acknowledged in this time. The fallback keeps the system's time."""
     if IS_LINUX:
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
+        sock.setsockopt(socket.IPPROTO_TCP, _TCP_USER_TIMEOUT, milliseconds)
+
+
+def limit_unsent_bytes(sock: socket.socket, size_bytes: int) -> None:
+    """Let the kernel hold about so much data that it has not sent yet. The fallback keeps the system's limit."""
+    if _TCP_NOTSENT_LOWAT is not None:
+        with suppress(OSError):  # a unix socket
+            sock.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, size_bytes)
 
 
 def find_port_owners(ports: Set[int], pids: Mapping[str, int]) -> dict[int, str]:
@@ -166,11 +195,11 @@ def _list_ports_by_lsof(pid: int) -> list[int]:
 
 def count_major_faults() -> int:
     """Return how often this thread has waited for a page from disk. The fallback counts all threads."""
-    return resource.getrusage(resource.RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF).ru_majflt
+    return resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF).ru_majflt
 
 
 def count_usable_cores() -> int:
-    return len(os.sched_getaffinity(0)) if IS_LINUX else os.cpu_count() or 1
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 def count_open_files() -> int:

@@ -13,6 +13,7 @@ from tests.reference import REPOSITORY, read_page
 from tests.reference_cluster import start_reference_cluster
 
 LIKE_MACOS = {"PYTHONPATH": str(Path(__file__).parent / "like_macos")}
+MINIMAL_PYTHON = {"PYTHONPATH": str(Path(__file__).parent / "minimal_python")}
 
 
 def run_like_macos(*command):
@@ -37,9 +38,10 @@ def test_the_tests_of_the_fixtures_pass(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_a_member_syncs_recovers_and_exports(tmp_path):
+@pytest.mark.parametrize("environment", [LIKE_MACOS, MINIMAL_PYTHON], ids=["macos", "minimal python"])
+def test_a_member_syncs_recovers_and_exports(tmp_path, environment):
     etcd = ours_binary("etcd")
-    with start_reference_cluster(tmp_path, 1, binaries=[etcd], environment=LIKE_MACOS, tls=True) as cluster:
+    with start_reference_cluster(tmp_path, 1, binaries=[etcd], environment=environment, tls=True) as cluster:
         member = cluster.members[0]
         cluster.ctl("put", "key", "value")
         member.kill()

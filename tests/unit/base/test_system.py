@@ -3,6 +3,7 @@
 import errno
 import fcntl
 import os
+import resource
 import socket
 import time
 
@@ -83,3 +84,11 @@ def test_the_binding_has_the_clock_of_the_deadlines_that_it_gets():
     rounding_seconds = 1e-6
 
     assert time.monotonic() - rounding_seconds <= monotonic() <= time.monotonic() + rounding_seconds
+
+
+@pytest.mark.skipif(not system.IS_LINUX, reason="the numbers are those of Linux")
+def test_the_numbers_agree_with_the_names_that_this_python_has():
+    known = vars(fcntl) | vars(resource) | vars(socket)
+    ours = {name[1:]: number for name, number in vars(system).items() if name.isupper() and name[1:] in known}
+
+    assert ours and ours == {name: known[name] for name in ours}

@@ -30,6 +30,7 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
+from etcdkit.base import system
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX, system_timeout
 from etcdkit.transport.dial.steps import Wait, when_ready
@@ -431,10 +432,10 @@ class BlockingChannel:
         sock = socket.socket(family, socket.SOCK_STREAM)
         try:
             yield from dial.connect(sock, place)
-            if self._keepalive is not None and not self.address.unix_path and hasattr(socket, "TCP_USER_TIMEOUT"):
+            if self._keepalive is not None and not self.address.unix_path:
                 # As in grpc-go. No ping is sent while a large request blocks on a server that does not read.
                 milliseconds = int(min(self._keepalive.timeout_seconds * 1000, 2**31 - 1))
-                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, milliseconds)
+                system.set_user_timeout(sock, milliseconds)
         except BaseException:
             sock.close()
             raise

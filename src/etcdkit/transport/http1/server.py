@@ -28,9 +28,7 @@ uvicorn's other protocol, on h11, is not used: its patterns take quadratic time 
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from time import monotonic
 from typing import Any, Final, cast
@@ -41,6 +39,7 @@ from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
+from etcdkit.base import system
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
@@ -179,8 +178,7 @@ def _limit_socket_buffer(transport: asyncio.Transport) -> None:
     """Without this, a client must read a megabyte before its progress shows."""
     connection = transport.get_extra_info("socket")
     if connection is not None:
-        with suppress(OSError):  # a unix socket
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, GATHERED_BYTES_MAX)
+        system.limit_unsent_bytes(connection, GATHERED_BYTES_MAX)
 
 
 class GuardedHttp(HttpToolsProtocol):
