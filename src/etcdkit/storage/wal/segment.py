@@ -53,6 +53,8 @@ from etcdkit.storage.wal.record import (
 
 # A disk writes a sector completely or not at all.
 SECTOR_BYTES: Final = 512
+# A kill during a write leaves a record that ends in zeros. A complete put does not: its header follows its value.
+_UNWRITTEN_END: Final = bytes(4096)
 
 # The polynomial of CRC32C, lowest power first.
 _CASTAGNOLI: Final = 0x82F63B78
@@ -243,9 +245,9 @@ class Segment:
         if hole is None or any(data[start + length : frame_end]):
             return None
         # The data itself may contain a sector of zeros. If one flipped bit elsewhere explains the wrong checksum, the
-        # record was complete: that is damage.
+        # record was complete: that is damage. In a record of 1 MB, some bit explains one of 500 checksums by chance.
         record_crc, _, payload = split_record(data, start, length)
-        if payload is not None:
+        if payload is not None and not payload.endswith(_UNWRITTEN_END):
             distance = _find_flip(google_crc32c.extend(self.crc, payload) ^ record_crc, len(payload))
             if distance == 0 or (distance is not None and not self._is_lost(start + length - distance)):
                 return None

@@ -5,10 +5,13 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 
+import google_crc32c
 import pytest
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.pb.raft_values import Entry, HardState
+from etcdkit.pb.rpc_pb2 import PutRequest
+from etcdkit.state.request.proposal import PUT, InternalEncoder
 from etcdkit.storage.wal.segment import SECTOR_BYTES, Segment
 from tests.unit.storage.wal.logs import BuiltLog, build_log, read_bytes
 
@@ -81,6 +84,28 @@ def test_a_flipped_bit_in_a_last_record_that_holds_zero_sectors_is_refused() -> 
         data[position] ^= 1 << bit
         assert is_refused(data) or is_mark(log.data, position, bit), (position, bit)
         data[position] ^= 1 << bit
+
+
+def test_a_write_that_a_kill_has_cut_is_torn_even_if_a_flipped_bit_explains_its_checksum():
+    """Chance does that to one of a thousand such records of 1 MB. Here, the unwritten part is chosen for it."""
+    written = b"x" * 5000 + bytes(8000)
+    prefix = Entry(3, 3, 0, written + bytes(4)).encode()[:-4]
+    flipped = prefix.replace(b"xx", b"xy", 1)
+    unwritten = (google_crc32c.value(prefix) ^ google_crc32c.value(flipped)).to_bytes(4, "little")
+    assert google_crc32c.value(prefix + unwritten) == google_crc32c.value(flipped + bytes(4))
+    log = build_log([20, 30])
+    log.add_entry(Entry(3, 3, 0, written + unwritten))
+
+    assert_says(log.data[:8192].ljust(20_000, b"\0"), log.entries[:2], log.state)
+
+
+def test_a_flipped_bit_in_a_last_put_of_many_zeros_is_refused():
+    put = PutRequest(key=b"key", value=bytes(20_000)).SerializeToString()
+    log = build_log([20, 30])
+    log.add_entry(Entry(3, 3, 0, InternalEncoder().encode(PUT, 1 << 60, put)))
+    log.data[1000] ^= 1
+
+    assert is_refused(log.data.ljust(30_000, b"\0"))
 
 
 def test_a_flipped_type_in_the_very_last_record_is_refused() -> None:
