@@ -319,6 +319,24 @@ def test_who_is_ended_is_told_why_and_nothing_after_it() -> None:
     assert served.wire.closed
 
 
+@pytest.mark.parametrize(
+    ("rounds", "pings", "is_flood"), [(1, 100, False), (400, 3, False), (1, 5000, True)], ids=["quiet", "busy", "flood"]
+)
+def test_only_a_flood_of_pings_ends_a_connection_that_also_serves_http(rounds, pings, is_flood):
+    served = Served(UnaryMethod(lambda call: call.respond(b"x")))
+    served.session.bridge = lambda call: pytest.fail("all requests are gRPC")
+    calls = requests(PATH, b"")
+
+    for _ in range(rounds):
+        served.session.data_received(wire.frame(wire.PING, 0, 0, bytes(8)) * pings + next(calls))
+        while served.loop.due:
+            served.loop.turn()
+
+    kinds = [frame[0] for frame in wire.frames_of(b"".join(served.wire.written))]
+    assert (wire.GOAWAY in kinds) == is_flood
+    assert (kinds.count(wire.PING) < rounds * pings) == is_flood
+
+
 def test_a_client_that_reads_quickly_is_sent_a_piece_each_turn() -> None:
     served = Served(UnaryMethod(lambda call: call.respond(bytes(4 << 20))))
     served.session.data_received(

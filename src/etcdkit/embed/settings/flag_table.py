@@ -136,7 +136,7 @@ FLAGS: Final[tuple[ServerFlag, ...]] = (
     ServerFlag("max-request-bytes", "uint", "1572864", MEMBER, WORKS, "Largest request accepted from a client, in bytes."),
     ServerFlag("max-concurrent-streams", "uint32", "4294967295", MEMBER, WORKS, "Streams that one client connection may have open at a time (0 or more than 16384: 16384)."),
     ServerFlag("enable-grpc-gateway", "bool", "true", MEMBER, WORKS, "Serve the JSON form of the gRPC API."),
-    ServerFlag("grpc-keepalive-min-time", "duration", "5s", MEMBER, WORKS, "Shortest time that a client should leave between two pings (0s: 5m)."),
+    ServerFlag("grpc-keepalive-min-time", "duration", "5s", MEMBER, WORKS, "Shortest time that a client should leave between two pings (0s: 5m).", note="As upstream, it does not apply on a TLS port that also serves HTTP. The limit there is 50 pings a second."),
     ServerFlag("grpc-keepalive-interval", "duration", "2h", MEMBER, WORKS, "Time between two pings from server to client, at least 1s (0s: 2h)."),
     ServerFlag("grpc-keepalive-timeout", "duration", "20s", MEMBER, WORKS, "Time to wait for a ping's answer before the connection is closed (0s: 20s, and 2h between pings)."),
     ServerFlag("socket-reuse-port", "bool", "false", MEMBER, WORKS, "Set SO_REUSEPORT, so that a port in use can be bound once more."),

@@ -369,7 +369,11 @@ cdef class Session:
             self.terminate(ENHANCE_YOUR_CALM, b"")
 
     cdef void ping_received(self):
-        """Apply grpc-go's policy: a minimum interval between pings, a long one without open calls; sent data resets the count."""
+        """Apply grpc-go's policy: a minimum interval between pings, a long one without open calls; sent data resets the count.
+
+        Upstream serves a TLS port that also has HTTP with net/http, which answers every ping. There, only a flood ends
+        the connection.
+        """
         cdef double now
         cdef double distance
         if not self.endpoint.server or self.endpoint.ping_interval_min <= 0:
@@ -386,7 +390,12 @@ cdef class Session:
                 self.ping_strikes += 1
         elif distance < self.endpoint.ping_interval_min:
             self.ping_strikes += 1
-        if self.ping_strikes > PING_STRIKES_MAX:
+        if self.ping_strikes <= PING_STRIKES_MAX:
+            return
+        if self.bridge is not None:
+            self.ping_strikes = PING_STRIKES_MAX
+            self.glitch(1)
+        else:
             self.last_error = "too many pings"
             self.terminate(ENHANCE_YOUR_CALM, b"too_many_pings")
 
