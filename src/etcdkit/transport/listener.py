@@ -27,6 +27,7 @@ import stat
 from typing import Final
 
 from etcdkit.base import system
+from etcdkit.base.umask import inherited_umask
 from etcdkit.transport.acceptor import Acceptor, Factory
 from etcdkit.transport.dial.lookup import find_places
 
@@ -124,7 +125,8 @@ class Listener:
             raise OSError(f"remove {path}: {_reason(error)}") from None
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            sock.bind(path)
+            with inherited_umask():
+                sock.bind(path)
             self._file = _identify(path)
             sock.listen(self._backlog)
         except OSError as error:

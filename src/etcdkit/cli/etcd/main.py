@@ -18,6 +18,7 @@ from typing import Final, NoReturn
 
 from etcdkit.base.invariant import MemberRemoved, StorageError
 from etcdkit.base.log import close_logger, log_fatal, log_info, log_warn
+from etcdkit.base.umask import make_files_private
 from etcdkit.cli.etcd.allocator import keep_freed_memory
 from etcdkit.cli.etcd.collector import collect_rarely, keep_started_objects
 from etcdkit.cli.etcd.open_files import raise_open_files_limit
@@ -29,8 +30,6 @@ from etcdkit.embed.settings.errors import DiscoveryFailed, StartError
 from etcdkit.embed.startup_log import log_closing
 
 SUB_COMMANDS: Final = ("gateway", "grpc-proxy")
-# Removes all permissions of group and others: only the owner may read the data, whatever umask the shell has set.
-UMASK: Final = 0o077
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
@@ -54,7 +53,7 @@ def run_command(arguments: Sequence[str]) -> int:
         prepared = prepare(arguments, os.environ)
     except EarlyExit as ended:
         return ended.code
-    os.umask(os.umask(UMASK) | UMASK)
+    make_files_private()
     return _run_member(prepared)
 
 

@@ -71,7 +71,12 @@ def member(tmp_path: Path, *flags: str, variables: dict[str, str] | None = None)
         *flags,
     ]
     process = subprocess.Popen(
-        command, cwd=tmp_path, env=clean_environment(variables), stderr=subprocess.PIPE, stdout=subprocess.DEVNULL
+        command,
+        cwd=tmp_path,
+        env=clean_environment(variables),
+        stderr=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        umask=0o007,
     )
     watchdog = threading.Timer(PATIENCE_SECONDS, process.kill)
     watchdog.start()
@@ -132,9 +137,10 @@ def test_systemd_is_told(tmp_path: Path) -> None:
             running.wait_logged(READY)
 
 
-def test_what_is_stored_is_the_owners_alone(tmp_path: Path) -> None:
-    with member(tmp_path) as running:
-        running.wait_logged(READY)
+def test_what_is_stored_is_the_owners_alone_but_a_socket_follows_the_umask(tmp_path: Path) -> None:
+    with member(tmp_path, "--listen-client-urls=unix://clients:1") as running:
+        running.wait_logged("successfully notified init daemon")
+        assert stat.S_IMODE((tmp_path / "clients:1").stat().st_mode) == 0o770
         data = tmp_path / "default.etcd"
         modes = {path: stat.S_IMODE(path.stat().st_mode) for path in [data, *data.rglob("*")]}
 
