@@ -6,6 +6,7 @@ from pathlib import Path
 
 from etcdkit import Client
 from tests.clients.machine import released_etcd
+from tests.e2e.repairs import REBUILT, put_keys, store_of
 from tests.ours import ours_binary
 from tests.patience import PATIENCE_SECONDS, wait_until
 from tests.reference_cluster import start_reference_cluster
@@ -39,3 +40,19 @@ def test_a_long_log_of_an_earlier_release_is_replayed_in_little_memory(tmp_path)
         # A purge frees no space while a segment is open.
         oldest = str(min(member.data_dir.glob("member/wal/*.wal")))
         wait_until(lambda: oldest not in open_files(member.running.pid), "the oldest segment to be closed")
+
+
+def test_a_repair_leaves_no_segment_open(tmp_path):
+    with start_reference_cluster(tmp_path, 1, binaries=[ours_binary("etcd")]) as cluster:
+        (member,) = cluster.members
+        cluster.ctl("put", "key", "right value")
+        member.stop()
+        store = store_of(member)
+        store.write_bytes(store.read_bytes().replace(b"right value", b"wrong value"))
+
+        member.restart(flags=["--snapshot-count=10", "--snapshot-catchup-entries=1"])
+        put_keys(cluster, member, "later")
+
+        assert member.count(REBUILT) == 1
+        (segment,) = member.data_dir.glob("member/wal/*.wal")
+        wait_until(lambda: list(open_files(member.running.pid)).count(str(segment)) == 1, "only the writer to remain")

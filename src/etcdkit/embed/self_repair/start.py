@@ -7,6 +7,7 @@ start does not need them.
 from __future__ import annotations
 
 import asyncio
+import gc
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any, Final
@@ -46,6 +47,7 @@ class SelfRepair:
         context = self._context
         facts = context.inspect()
         damage: StorageError | None = None
+        is_retry = False
         while True:
             outcome = decide(facts)
             if isinstance(outcome, StartRefusal):
@@ -53,6 +55,7 @@ class SelfRepair:
                     log_warn(context.log, "self-repair: not attempted", reason=outcome.obstacle)
                 raise damage if damage and str(damage) == str(outcome) else outcome
             if isinstance(outcome, Repair):
+                is_retry = True
                 if await self._carry_out(facts, outcome):
                     facts = context.inspect()
                 continue
@@ -64,9 +67,12 @@ class SelfRepair:
             try:
                 server = open_server(outcome, identity)
             except (StoreDamaged, BoltError) as error:
+                is_retry = True
                 damage, facts = error, context.inspect(damage=str(error))
                 continue
             del damage  # its traceback would keep the facts, and so the old WAL segments, open
+            if is_retry:
+                gc.collect()  # So do the cycles of caught errors, which `etcd` freezes after the start.
             self._on_opened(server, outcome)
             return server
 
