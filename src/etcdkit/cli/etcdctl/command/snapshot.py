@@ -38,7 +38,9 @@ def run_save(session: Session) -> None:
         raise Exit(INTERRUPTED, text)
     part = path + PART_SUFFIX
     log = PrintedLog()
-    version = download(session, log, endpoints[0], part)
+    # Upstream limits the download, too. That would fail large backups which earlier releases have completed.
+    has_limit = session.flags.is_given("command-timeout") and session.command_seconds > 0
+    version = download(session, log, endpoints[0], part, session.command_seconds if has_limit else None)
     try:
         os.replace(part, path)
     except OSError as error:

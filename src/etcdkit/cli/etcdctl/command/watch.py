@@ -10,11 +10,18 @@ With --interactive such lines (beginning with `watch`) and `progress` are read f
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import INTERRUPTED, Exit
-from etcdkit.cli.etcdctl.command.watch_command import KEY_VARIABLE, RANGE_END_VARIABLE, parse_watch, print_watch
+from etcdkit.cli.etcdctl.command.watch_command import (
+    KEY_VARIABLE,
+    RANGE_END_VARIABLE,
+    parse_watch,
+    print_leaderless,
+    print_watch,
+)
 
 if TYPE_CHECKING:
     from etcdkit.cli.etcdctl.session import Session
@@ -29,7 +36,9 @@ def run(session: Session) -> None:
         return
     watch = parse_watch(session.flags, session.environment)
     try:
-        for response in session.client().watch(watch.request):
+        watcher = session.client().watch(watch.request)
+        watcher.on_leaderless = partial(print_leaderless, session)
+        for response in watcher:
             print_watch(session, response, watch.command)
     except EtcdError as error:
         session.print_error(f"watch was canceled ({error})\n")

@@ -86,6 +86,12 @@ def print_watch(session: Session, response: rpc.WatchResponse, command: Sequence
         _run_command(session, response.header.revision, event.type == 0, event.kv.key, event.kv.value, command)
 
 
+def print_leaderless(session: Session, is_leaderless: bool) -> None:
+    """Without this, a member that is cut off would look like a key that does not change."""
+    text = "watch is interrupted (etcdserver: no leader); retrying" if is_leaderless else "watch has resumed"
+    session.print_error(f"{text}\n")
+
+
 def is_progress(response: rpc.WatchResponse) -> bool:
     return not (response.events or response.canceled or response.created) and response.header.revision != 0
 

@@ -13,13 +13,20 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.cli.common.exits import BAD_ARGS, INTERRUPTED, INVALID_INPUT, Exit
 from etcdkit.cli.common.flags import FlagError, FlagSet
 from etcdkit.cli.etcdctl.command.lines import split_line
-from etcdkit.cli.etcdctl.command.watch_command import KEY_VARIABLE, WatchCommand, parse_watch, print_watch
+from etcdkit.cli.etcdctl.command.watch_command import (
+    KEY_VARIABLE,
+    WatchCommand,
+    parse_watch,
+    print_leaderless,
+    print_watch,
+)
 from etcdkit.cli.etcdctl.table import WATCH_FLAGS
 
 if TYPE_CHECKING:
@@ -119,6 +126,7 @@ def _parse_line(session: Session, words: list[str]) -> WatchCommand:
 
 
 async def _print_events(session: Session, watcher: AsyncWatcher, watch: WatchCommand) -> None:
+    watcher.on_leaderless = partial(print_leaderless, session)
     try:
         async for response in watcher:
             print_watch(session, response, watch.command)
