@@ -53,6 +53,11 @@ fi
 
 "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "etcdkit needs Python 3.11 or newer" >&2; exit 1; }
 [ -x .venv/bin/python ] || "$python" -m venv .venv
+# `uv venv` makes an environment without pip.
+if ! .venv/bin/python -c 'import pip' 2>/dev/null && ! .venv/bin/python -m ensurepip >/dev/null; then
+  echo "cannot add pip to .venv: run 'uv pip install pip', or remove .venv" >&2
+  exit 1
+fi
 
 remembered=.venv/.etcdkit-pure
 choice=${ETCDKIT_PURE:-${ETCDPY_PURE:-}}

@@ -16,6 +16,8 @@ from tools.compiled import REPOSITORY
 # In place of each Python: records installations and builds, and does to the files what the real steps do.
 RECORDER = """#!/bin/sh
 case "$*" in
+  *"import pip") [ ! -f no-pip ] ;;
+  "-m ensurepip") rm no-pip && echo pip >>steps ;;
   *"install --editable"*) echo libraries >>steps ;;
   *"venv --without-pip"*) mkdir -p .venv/build/bin && cp "$0" .venv/build/bin/python ;;
   *build_ext*) [ "$ETCDKIT_PURE" = 1 ] && echo binding >>steps || echo mypyc >>steps ;;
@@ -57,6 +59,13 @@ def test_a_first_run_compiles_only_the_binding_and_no_step_is_repeated(set_up, t
 
     (tmp_path / "hot.py").write_text("2")
     assert set_up("run") == ["mypyc"]
+
+
+def test_an_environment_without_pip_gets_it_once(set_up, tmp_path):
+    (tmp_path / "no-pip").touch()
+
+    assert set_up("run") == ["binding", "libraries", "pip", "uncompiled"]
+    assert set_up("run") == ["uncompiled"]
 
 
 def test_pure_python_is_remembered_until_it_is_turned_off(set_up) -> None:
