@@ -22,6 +22,8 @@ keepalive.PING_SECONDS_MIN = 0.2
 attempts.KEEP_ALIVES_PER_TTL = 3000
 sys.exit(main())
 """
+# A watch prints these if it happens to reconnect during an election.
+ELECTION_NOTICES: Final = ("watch is interrupted (etcdserver: no leader); retrying", "watch has resumed")
 
 
 class Follower:
@@ -44,8 +46,8 @@ class Follower:
 
     @property
     def lines(self) -> list[str]:
-        """The complete lines that it has printed."""
-        return self._log.read_text().split("\n")[:-1]
+        """The complete lines that it has printed, except ELECTION_NOTICES."""
+        return [line for line in self._log.read_text().split("\n")[:-1] if line not in ELECTION_NOTICES]
 
     def wait_lines(self, count: int) -> list[str]:
         """Return what it has printed, once this has so many lines."""
