@@ -85,6 +85,7 @@ class Services:
             deliver=api.dispatcher.deliver,
             is_wanted=api.dispatcher.is_wanted,
             is_cancelled=api.dispatcher.is_cancelled,
+            recheck=api.dispatcher.recheck_by_id,
             find_accounts=api.dispatcher.find_accounts,
             cork=grpc.endpoint.cork,
             flush=grpc.endpoint.flush,

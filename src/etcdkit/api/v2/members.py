@@ -120,7 +120,7 @@ class MembersHandler:
         member_id = _read_id(name)
         try:
             if request.method == "DELETE":
-                await self._reconfiguration.remove_member(member_id)
+                await self._reconfiguration.remove_member(member_id, check)
             else:
                 await self._update(member_id, self._read_peer_urls(request))
         except MemberNotFound:

@@ -53,10 +53,10 @@ class ClusterApi:
         return self._header.encode_without_revision() + response.SerializeToString()
 
     def _member_remove(self, call: Call, request: rpc_pb2.MemberRemoveRequest) -> None:
-        self._dispatcher.answer_later(call, self._remove(request.ID))
+        self._dispatcher.answer_later(call, self._remove(call, request.ID))
 
-    async def _remove(self, member_id: int) -> bytes:
-        members = await self._reconfiguration.remove_member(member_id)
+    async def _remove(self, call: Call, member_id: int) -> bytes:
+        members = await self._reconfiguration.remove_member(member_id, self._dispatcher.recheck_of(call))
         return self._answer(rpc_pb2.MemberRemoveResponse(members=map(_encode, members)))
 
     def _member_update(self, call: Call, request: rpc_pb2.MemberUpdateRequest) -> None:
@@ -69,10 +69,12 @@ class ClusterApi:
         return self._answer(rpc_pb2.MemberUpdateResponse(members=map(_encode, members)))
 
     def _member_promote(self, call: Call, request: rpc_pb2.MemberPromoteRequest) -> None:
-        self._dispatcher.answer_later(call, self._promote(request.ID, token_of(call)))
+        self._dispatcher.answer_later(call, self._promote(call, request.ID))
 
-    async def _promote(self, member_id: int, token: bytes | None) -> bytes:
-        members = await self._reconfiguration.promote_member(member_id, token)
+    async def _promote(self, call: Call, member_id: int) -> bytes:
+        members = await self._reconfiguration.promote_member(
+            member_id, token_of(call), self._dispatcher.recheck_of(call)
+        )
         return self._answer(rpc_pb2.MemberPromoteResponse(members=map(_encode, members)))
 
     def _checked_urls(self, urls: Iterable[str]) -> Sequence[str]:

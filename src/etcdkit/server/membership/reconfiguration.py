@@ -46,6 +46,7 @@ from etcdkit.server.membership.quorum_checks import (
     is_connected_for_removing,
     voters_of,
 )
+from etcdkit.server.requests.recheck import Recheck, always_permitted
 from etcdkit.server.requests.timeout_reasons import NeverProposed
 from etcdkit.state.members import ClusterMembership, Member, MembershipChange
 from etcdkit.state.members.change import add_change, promote_change, remove_change, update_change
@@ -112,33 +113,38 @@ class Reconfiguration:
             self._check_adding(newcomer)
         return newcomer, await self._change(add_change(newcomer))
 
-    async def remove_member(self, member_id: int) -> Members:
+    async def remove_member(self, member_id: int, recheck: Recheck = always_permitted) -> Members:
         self._check_removal(member_id)
         await self._prepare_removal(member_id)
+        recheck()
         self._check_removal(member_id)  # a leader transfer takes time, in which a member may have failed
         return await self._change(remove_change(member_id))
 
     async def update_member(self, member_id: int, peer_urls: Sequence[str]) -> Members:
         return await self._change(update_change(member_id, tuple(peer_urls)))
 
-    async def promote_member(self, member_id: int, token: bytes | None = None) -> Members:
+    async def promote_member(
+        self, member_id: int, token: bytes | None = None, recheck: Recheck = always_permitted
+    ) -> Members:
         """Promote a learner to a voter. Only the leader knows whether it is ready: other members ask the leader."""
         try:
-            members = await self.promote_as_leader(member_id)
+            members = await self.promote_as_leader(member_id, recheck)
         except NotLeader:
-            return await self._promote_as_follower(member_id, token)
+            return await self._promote_as_follower(member_id, token, recheck)
         except EtcdError as error:
             self.promotions_failed[error.text] = self.promotions_failed.get(error.text, 0) + 1
             raise
         self.promotions_succeeded += 1
         return members
 
-    async def _promote_as_follower(self, member_id: int, token: bytes | None) -> Members:
+    async def _promote_as_follower(self, member_id: int, token: bytes | None, recheck: Recheck) -> Members:
+        recheck()
         try:
             return await self._forward_promotion(member_id, token)
         except PromoterUnknown:
             # Only this member knows the user: by a certificate, or by a token that has expired unused at the leader.
             # The leader's other checks have passed, so the change is proposed here, like any other.
+            recheck()
             return await self._change(promote_change(member_id))
 
     async def promote_as_leader(self, member_id: int, check_user: Callable[[], None] | None = None) -> Members:
