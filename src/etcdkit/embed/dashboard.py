@@ -26,7 +26,6 @@ from etcdkit.transport.http1.fetch import fetch
 from etcdkit.transport.tls import Credentials, TlsClient
 
 OFF: Final = "false"
-METRICS_SECONDS_MAX: Final = 2.0
 
 
 def add_dashboard(
@@ -48,7 +47,7 @@ def add_dashboard(
             return ops.metrics_text().decode()
         for url in member.clientURLs:
             try:
-                answer = await fetch(f"{url.rstrip('/')}/metrics", timeout_seconds=METRICS_SECONDS_MAX, tls=of_members)
+                answer = await fetch(f"{url.rstrip('/')}/metrics", timeout_seconds=peers.answer_seconds, tls=of_members)
             except OSError:
                 continue
             text = answer.body.decode(errors="replace")
@@ -104,7 +103,9 @@ def known_hosts(config: Config) -> frozenset[str]:
 
 def make_peer_channels(tls: MemberTls, log: logging.Logger) -> PeerChannels:
     """Return the connections to other members."""
-    return PeerChannels(tls.peers.grpc_context, _credentials_for_client_ports(tls, log).grpc_context)
+    return PeerChannels(
+        tls.peers.grpc_context, _credentials_for_client_ports(tls, log).grpc_context, tls.election_timeout_seconds
+    )
 
 
 def _credentials_for_client_ports(tls: MemberTls, log: logging.Logger) -> Credentials:

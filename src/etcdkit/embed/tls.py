@@ -56,7 +56,7 @@ class MemberTls:
         # How other members are reached, and asked something.
         self.client_of_peers = TlsClient(self.peers, loop=loop, local_ip=_choose_local_ip(config, log))
         self._idle = IdleConnections(REQUESTS_AT_ONCE_MAX, IDLE_SECONDS)
-        self._election_timeout_seconds = config.election_timeout_seconds
+        self.election_timeout_seconds = config.election_timeout_seconds
         if peers != TlsSettings():  # without settings nothing can be wrong, and loading the system's CAs takes time
             _check(self.peers)
         if _has_tls(config.listen_peer_urls):
@@ -85,7 +85,7 @@ class MemberTls:
         the links are.
         """
         if timeout_seconds is not None:
-            timeout_seconds = max(timeout_seconds, self._election_timeout_seconds)
+            timeout_seconds = max(timeout_seconds, self.election_timeout_seconds)
         return await fetch(
             url,
             method=method,

@@ -1,13 +1,15 @@
 """With a fitting election timeout, members with TLS work at a round trip of 1.5 s. A request takes several of them."""
 
 import asyncio
+import json
 import shutil
+from urllib.request import Request, urlopen
 
 from etcdkit.base.errors import EtcdError
 from tests.compare.cluster import LateLinks, running_links
 from tests.e2e.clusters.links import STRANGER
 from tests.e2e.repairs import INSTALLED, break_store, put_keys, start_cluster
-from tests.patience import wait_until
+from tests.patience import PATIENCE_SECONDS, wait_until
 
 FLAGS = ["--heartbeat-interval=750", "--election-timeout=7500"]
 
@@ -30,6 +32,12 @@ def check_serves(cluster, member):
     wait_until(use_lease, ignoring=EtcdError)
 
 
+def shows_all_in_dashboard(cluster, member):
+    request = Request(f"{member.client_url}/dashboard/api/cluster", b"{}", {"X-Etcd-Dashboard": "1"})
+    with urlopen(request, timeout=PATIENCE_SECONDS, context=cluster.tls.context()) as response:
+        return [each["error"] for each in json.load(response)["members"]] == ["", "", ""]
+
+
 def repair_and_rejoin(folder, links, ports, own_flags):
     own_flags = [[flag.replace("http:", "https:")] for [flag] in own_flags]
     with start_cluster(folder, flags=FLAGS, ports=ports, own_flags=own_flags, tls=True) as cluster:
@@ -42,6 +50,7 @@ def repair_and_rejoin(folder, links, ports, own_flags):
         member.start()
         assert member.count(INSTALLED) == 1
         check_serves(cluster, member)
+        wait_until(lambda: shows_all_in_dashboard(cluster, member))
 
         member.kill()
         shutil.rmtree(member.data_dir)

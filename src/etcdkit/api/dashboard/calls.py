@@ -7,7 +7,7 @@ etcd's roles decide what a user sees and changes, and everything works with Go's
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
-from typing import Protocol
+from typing import Final, Protocol
 
 from google.protobuf.message import Message
 
@@ -16,9 +16,14 @@ from etcdkit.client.core.failure import NEEDS_LOGIN, classify
 from etcdkit.client.rpc.method import Answer, Method
 from etcdkit.pb import rpc_pb2 as rpc
 
+# Unless the election timeout shows that the links are slower.
+ANSWER_SECONDS_DEFAULT: Final = 2.0
+
 
 class ClusterCalls(Protocol):
     """The v3 API of a cluster. All methods raise EtcdError."""
+
+    answer_seconds: float  # a member that does not answer within this time counts as down
 
     @property
     def is_one_member(self) -> bool:

@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
+from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
 from etcdkit.api.dashboard.member_route import STATUS_ONLY, MemberAddress, MemberRoute
 from etcdkit.api.v3.local import LocalMethods, WebOrigin
 from etcdkit.base.errors import FAILED_PRECONDITION, EtcdError
@@ -31,7 +32,6 @@ from etcdkit.transport.tls.connection import TlsRefused
 MakeContext = Callable[[], ssl.SSLContext]
 Metadata = list[tuple[bytes, bytes]]
 
-CONNECT_SECONDS_MAX: Final = 2.0
 # How long a call waits if the user is above the limits for one client.
 LIMITED_SECONDS_MAX: Final = 10.0
 NO_TOKEN: Final = b"none"
@@ -40,8 +40,11 @@ NO_TOKEN: Final = b"none"
 class PeerChannels:
     """One connection to each address of the other members, made when it is first needed."""
 
-    def __init__(self, tls_of_peers: MakeContext, tls_of_clients: MakeContext) -> None:
-        """The arguments return the TLS settings for peer ports and for client ports."""
+    def __init__(
+        self, tls_of_peers: MakeContext, tls_of_clients: MakeContext, election_timeout_seconds: float = 0.0
+    ) -> None:
+        """The functions return the TLS settings for peer ports and for client ports."""
+        self.answer_seconds = max(ANSWER_SECONDS_DEFAULT, election_timeout_seconds)
         self._tls_of_peers = tls_of_peers
         self._tls_of_clients = tls_of_clients
         self._channels: dict[MemberAddress, Channel] = {}
@@ -54,7 +57,7 @@ class PeerChannels:
             parts = urlsplit(address.url)
             make_context = self._tls_of_peers if address.is_peer else self._tls_of_clients
             context = make_context() if parts.scheme == "https" else None
-            channel = Channel(parts.netloc, connect_timeout=CONNECT_SECONDS_MAX, ssl_context=context)
+            channel = Channel(parts.netloc, connect_timeout=self.answer_seconds, ssl_context=context)
         try:
             await channel.connect()
         except EtcdError as error:
@@ -95,6 +98,7 @@ class MemberCalls(WebOrigin):
         self._identity = identity
         self._has_v2_keys = has_v2_keys
         self._peers = peers
+        self.answer_seconds = peers.answer_seconds
         self._read_metrics = read_metrics
         self._token = token.encode()
 

@@ -15,8 +15,6 @@ from etcdkit.client.rpc import method
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.pb.member_identity import WrongMember
 
-# A member that does not answer within this time counts as down.
-ANSWER_SECONDS_MAX: Final = 2.0
 _ALARMS: Final = {rpc.NOSPACE: "NOSPACE", rpc.CORRUPT: "CORRUPT"}
 
 
@@ -112,7 +110,7 @@ def _describe(
 async def _list_alarms(calls: ClusterCalls) -> Sequence[rpc.AlarmMember]:
     """Return the alarms. Without a leader they cannot be read: that is worse than any of them."""
     try:
-        async with asyncio.timeout(ANSWER_SECONDS_MAX):
+        async with asyncio.timeout(calls.answer_seconds):
             return (await calls.call(method.MAINTENANCE_ALARM, rpc.AlarmRequest(action=rpc.AlarmRequest.GET))).alarms
     except TimeoutError:
         return []
@@ -133,10 +131,10 @@ async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> _Found:
     if not member.name:
         return _Found(member, None, "It has not started yet.", {})
     try:
-        async with asyncio.timeout(ANSWER_SECONDS_MAX):
+        async with asyncio.timeout(calls.answer_seconds):
             return _Found(member, await calls.call(method.MAINTENANCE_STATUS, rpc.StatusRequest(), member), "", {})
     except TimeoutError:
-        return _Found(member, None, f"No answer within {ANSWER_SECONDS_MAX:.0f} seconds.", {})
+        return _Found(member, None, f"No answer within {calls.answer_seconds:.0f} seconds.", {})
     except WrongMember as error:
         return _Found(member, None, f"Not found at its client URL: {error}.", {}, is_unknown=True)
     except EtcdError as error:
@@ -147,7 +145,7 @@ async def _ask_status(calls: ClusterCalls, member: rpc.Member) -> _Found:
 
 async def _read_numbers(calls: ClusterCalls, member: rpc.Member) -> dict[str, Any]:
     try:
-        async with asyncio.timeout(ANSWER_SECONDS_MAX):
+        async with asyncio.timeout(calls.answer_seconds):
             return read_numbers(await calls.read_metrics(member))
     except TimeoutError:
         return {}

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from etcdkit.api.dashboard.calls import ClusterCalls, asks_for_login
 from etcdkit.api.dashboard.fields import Fields, encode
-from etcdkit.api.dashboard.members import ANSWER_SECONDS_MAX, list_members
+from etcdkit.api.dashboard.members import list_members
 from etcdkit.base.errors import UNIMPLEMENTED, EtcdError
 from etcdkit.client.rpc.traffic import NO_TOP_TEXT, TRAFFIC_TOP
 from etcdkit.pb import rpc_pb2 as rpc
@@ -32,10 +32,10 @@ async def list_top(calls: ClusterCalls, fields: Fields) -> dict[str, Any]:
 
 async def _ask(calls: ClusterCalls, member: rpc.Member, request: traffic_pb2.TopRequest) -> dict[str, Any]:
     try:
-        async with asyncio.timeout(ANSWER_SECONDS_MAX):
+        async with asyncio.timeout(calls.answer_seconds):
             answer = await calls.call(TRAFFIC_TOP, request, member)
     except TimeoutError:
-        return {"name": member.name, "error": f"no answer within {ANSWER_SECONDS_MAX:.0f} seconds"}
+        return {"name": member.name, "error": f"no answer within {calls.answer_seconds:.0f} seconds"}
     except EtcdError as error:
         if asks_for_login(error):
             raise

@@ -48,8 +48,10 @@ class GrpcClusterClient:
         self._expects_tls = advertises_tls or has_client_pair or bool(self._credentials.settings.trusted_ca_file)
 
     async def list_members(self, url: str) -> RemoteCluster:
+        # On slow links, the connection, the login and the read take up to ten round trips.
+        seconds = max(LIST_SECONDS_MAX, 2 * self._config.election_timeout_seconds)
         async with self._connect(url) as client:
-            response = await client.cluster.member_list(linearizable=True, timeout=LIST_SECONDS_MAX)
+            response = await client.cluster.member_list(linearizable=True, timeout=seconds)
         return RemoteCluster(cluster_id=response.header.cluster_id, members=_decode(response.members))
 
     async def add_learner(self, url: str, peer_urls: Sequence[str]) -> tuple[int, tuple[Member, ...]]:
@@ -78,6 +80,7 @@ class GrpcClusterClient:
         async with AsyncRpcClient(
             [url],
             command_timeout=config.request_timeout_seconds + LIST_SECONDS_MAX,
+            dial_timeout=2 * max(1.0, config.election_timeout_seconds),
             ssl_context=context,
             user=user.encode(errors="surrogateescape"),
             password=password,

@@ -12,6 +12,8 @@ from tests.unit.event_loop import run
 class Members:
     """Members that give these answers, or raise them."""
 
+    answer_seconds = 2.0
+
     def __init__(self, **answers):
         self.answers, self.requests = answers, []
 

@@ -16,6 +16,7 @@ from google.protobuf.message import Message
 from etcdkit.admin.backup.v2_keys import KEYS_PATH, lists_keys
 from etcdkit.admin.http import NoResponse
 from etcdkit.admin.member_metrics import NoMetrics, fetch_metrics, fetch_page
+from etcdkit.api.dashboard.calls import ANSWER_SECONDS_DEFAULT
 from etcdkit.api.dashboard.member_route import MemberAddress, MemberRoute
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.client.rpc import method
@@ -35,6 +36,7 @@ class Forwarder:
     """Implements `api.dashboard.calls.Calls` with the settings of an etcdctl session."""
 
     def __init__(self, session: Session) -> None:
+        self.answer_seconds = ANSWER_SECONDS_DEFAULT
         self._session = session
         self._cluster = session.make_async_client(is_quiet=True)
         self._cluster_id = 0  # of the last member list, from which callers take their members
