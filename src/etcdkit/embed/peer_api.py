@@ -90,7 +90,7 @@ def _check_promoter(server: Server, promoter: Promoter, *, identifies_members: b
         return
     if not promoter.token and promoter.has_peer_certificate and identifies_members:
         return  # That member has checked its client. Upstream and earlier releases do not understand PromoterUnknown.
-    user = auth.tokens.find(promoter.token, auth.revision) if promoter.token else None
+    user = auth.find_token(promoter.token) if promoter.token else None
     if user is None:
         raise PromoterUnknown
     if not auth.is_admin(user):
