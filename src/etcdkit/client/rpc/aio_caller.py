@@ -248,14 +248,14 @@ class AsyncCaller:
     def note_failure(self, connection: AsyncConnection, error: EtcdError, *, is_brief: bool = False) -> None:
         """Give the error of a call its reason, and avoid the member if the fault is its own."""
         with_reason(error, errors.call_reason(error, connection.endpoint.shown))
-        if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error):
+        if (kind := classify(error)) in MEMBER_FAULTS and not is_routine(error) and not connection.is_over:
             self.health.note_failure(connection.place, error)
         if kind is Failure.TIMED_OUT:
             connection.doubt(is_brief=is_brief)
 
-    def note_cancelled(self, connection: AsyncConnection) -> None:
-        """As after a timeout: a caller that always cancels first must not stay on a member that hangs."""
-        self.health.note_cancelled(connection.place)
+    def note_cancelled(self, connection: AsyncConnection, began_at: float) -> None:
+        """A caller that always cancels first must not stay on a member that hangs."""
+        self.health.note_cancelled(connection.place, began_at)
         connection.doubt(is_cancelled=True)
 
     def note_lost(self, stream: ClientStream | None, path: bytes, error: EtcdError) -> None:
@@ -301,7 +301,8 @@ class AsyncCaller:
             error.is_unsent = True
             raise
         metadata = call_metadata(token, needs_leader=attempts.needs_leader)
-        remaining = None if deadline is None else deadline - monotonic()
+        began_at = monotonic()
+        remaining = None if deadline is None else deadline - began_at
         is_brief = remaining is not None and remaining < ANSWER_SECONDS
         patience = inf
         if target.is_hedged and (endpoints := len(self.health.endpoints)) > 1:
@@ -318,7 +319,7 @@ class AsyncCaller:
             self._login.note_failure(token, classify(error), monotonic())
             raise
         except CANCELLATION:
-            self.note_cancelled(connection)
+            self.note_cancelled(connection, began_at)
             raise
         if answer is None:
             from etcdkit.client.rpc.aio_hedging import AsyncHedgedRead
@@ -331,7 +332,7 @@ class AsyncCaller:
                 self._login.note_failure(token, classify(error), monotonic())
                 raise
             except CANCELLATION:
-                self.note_cancelled(connection)
+                self.note_cancelled(connection, began_at)
                 raise
         else:
             self.health.note_success(connection.place)
@@ -362,10 +363,11 @@ class AsyncCaller:
             # Not for streams: they have one connection, and all of a dead member's clients would log in at once.
             places = range(len(self.health.endpoints))
             is_only = is_call and not any(pool.find_ready(place, deadline) for place in places)
+            began_at = monotonic()
             try:
                 found = await pool.dial(at, deadline)
             except CANCELLATION:
-                self.health.note_cancelled(at)
+                self.health.note_cancelled(at, began_at)
                 raise
             if isinstance(found, AsyncConnection):
                 if found.place == at or rounds:  # another one may have been connected all the time

@@ -45,11 +45,12 @@ class Closable(Protocol):
 class AsyncConnection:
     """One endpoint and its channel, with overflow channels for streams. `place`: its index in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel", "_new_channel", "_overflow", "_dials", "_avoided_until")
+    __slots__ = ("place", "endpoint", "channel", "is_over", "_new_channel", "_overflow", "_dials", "_avoided_until")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
         self.endpoint = endpoint
+        self.is_over = False  # the client has ended it, so its failures say nothing about the member
         self._new_channel = partial(
             Channel,
             endpoint.address,
@@ -83,6 +84,7 @@ class AsyncConnection:
         self._avoided_until = 0.0 if channel is self.channel else time.monotonic() + OVERFLOW_AVOID_SECONDS
 
     def close(self) -> None:
+        self.is_over = True
         for dial in self._dials.values():
             dial.cancel()
         for channel in (self.channel, *self._overflow):

@@ -41,6 +41,7 @@ class AsyncRenewal:
         attempts = Attempts(KEEP_ALIVE, endpoints, deadline, can_log_in=self._client.has_user)
         pool = self._client.pool
         while True:
+            began_at = monotonic()
             try:
                 pool.check_open()
                 answer = await self._attempt(deadline, min(patience, limit))
@@ -53,7 +54,7 @@ class AsyncRenewal:
                     limit *= 2
             except BaseException as error:
                 if self._stream is not None and isinstance(error, CANCELLATION):
-                    self._client.note_cancelled(self._client.connection_of(self._stream))
+                    self._client.note_cancelled(self._client.connection_of(self._stream), began_at)
                 self.close()  # the next renewal would take the answer to this one for its own
                 raise
             else:

@@ -36,6 +36,7 @@ class Health:
             else:
                 self.endpoints.append(endpoint)
         self._rotation = Rotation(len(self.endpoints), setbacks)
+        self._answered_at = [0.0] * len(self.endpoints)
         self._failing: set[int] = set()  # logged as failed, and not yet as back
         self._lacks_leader = False  # the last call has failed for that reason
 
@@ -61,9 +62,9 @@ class Health:
             self._failing.add(at)
             logger().warning("endpoint %s failed: %s", self.endpoints[at].shown, error.reason or error.text)
 
-    def note_cancelled(self, at: int) -> None:
+    def note_cancelled(self, at: int, began_at: float) -> None:
         """The caller has stopped waiting, which may be its own kind of timeout. That is no cause for a warning."""
-        self._rotation.note_failure(at, monotonic())
+        self._rotation.note_cancelled(at, max(began_at, self._answered_at[at]), monotonic())
 
     def note_connected(self, at: int) -> None:
         """A member that is cut off accepts connections, too: it is avoided until it answers a call."""
@@ -73,6 +74,7 @@ class Health:
 
     def note_success(self, at: int) -> None:
         self._lacks_leader = False
+        self._answered_at[at] = monotonic()
         self._rotation.note_success(at)
         if self._failing:
             self.note_connected(at)

@@ -30,11 +30,12 @@ CANCELLATION: Final = BaseException
 class Connection:
     """One endpoint and its channel. `place`: where it stands in the client's list."""
 
-    __slots__ = ("place", "endpoint", "channel", "_is_doubtful", "_used_at")
+    __slots__ = ("place", "endpoint", "channel", "is_over", "_is_doubtful", "_used_at")
 
     def __init__(self, endpoint: Endpoint, dialing: Dialing, place: int = 0) -> None:
         self.place = place
         self.endpoint = endpoint
+        self.is_over = False  # the client has ended it, so its failures say nothing about the member
         self._is_doubtful = False
         self._used_at = time.monotonic()
         self.channel = BlockingChannel(
@@ -132,6 +133,7 @@ class Pool:
         self.is_over = True
         for connection in self._connections:
             if connection is not None:
+                connection.is_over = True
                 connection.channel.interrupt()
 
     def check_open(self) -> None:

@@ -1,6 +1,9 @@
 """The order in which a client uses its endpoints: in turn, and one that failed only after a while.
 
 Without this a member that hangs would cost one call of every round.
+
+A cancelled call is no failure. But a caller may use cancellation as its timeout, and must not stay on a member that
+hangs. So what counts is the silence: how long cancelled calls have waited since the member's last answer.
 """
 
 from __future__ import annotations
@@ -11,13 +14,24 @@ from typing import Final, NamedTuple
 # How long an endpoint is avoided after its first failure; the time doubles with each further one.
 AVOID_SECONDS_FIRST: Final = 5.0
 AVOID_SECONDS_MAX: Final = 60.0
+# After this silence, other endpoints are preferred, but never one that has failed or was silent for longer.
+SILENCE_SECONDS_MIN: Final = 0.02
+# This silence counts as a timeout.
+SILENCE_SECONDS_MAX: Final = 1.0
 
 
 class Setback(NamedTuple):
-    """The last failure of an endpoint that has not answered since."""
+    """What has happened since the last answer of an endpoint."""
 
-    failed_at: float
-    avoided_until: float
+    failed_at: float = -inf
+    avoided_until: float = -inf
+    silence_seconds: float = 0.0
+    cancelled_at: float = -inf
+
+    def rank(self, now: float) -> tuple[float, float]:
+        """The endpoint with the lowest rank is preferred."""
+        is_silent = self.silence_seconds >= SILENCE_SECONDS_MIN and now < self.cancelled_at + AVOID_SECONDS_FIRST
+        return (self.failed_at if now < self.avoided_until else -inf), (self.silence_seconds if is_silent else 0.0)
 
 
 # By the place of the endpoint. Threads share it without a lock: a lost update only changes a preference.
@@ -45,15 +59,21 @@ class Rotation:
 
     def order(self, first: int, now: float) -> list[int]:
         """Return all places: those that are not avoided in turn from `first`, then the others as they last failed."""
-        avoided = {at: each.failed_at for at, each in self._setbacks.copy().items() if each.avoided_until > now}
         in_turn = [(first + step) % self._count for step in range(self._count)]
-        return sorted(in_turn, key=lambda at: avoided.get(at, -inf))
+        return sorted(in_turn, key=lambda at: self._setbacks.get(at, Setback()).rank(now))
 
     def note_failure(self, at: int, now: float) -> None:
         seconds = min(AVOID_SECONDS_FIRST * 2 ** min(self._failures[at], 10), AVOID_SECONDS_MAX)
         self._failures[at] += 1
-        last = self._setbacks.get(at, Setback(now, now))
-        self._setbacks[at] = Setback(now, max(now + seconds, last.avoided_until))
+        last = self._setbacks.get(at, Setback())
+        self._setbacks[at] = last._replace(failed_at=now, avoided_until=max(now + seconds, last.avoided_until))
+
+    def note_cancelled(self, at: int, began_at: float, now: float) -> None:
+        last = self._setbacks.get(at, Setback())
+        seconds = last.silence_seconds + now - max(began_at, last.cancelled_at)  # concurrent waits count once
+        self._setbacks[at] = last._replace(silence_seconds=seconds, cancelled_at=now)
+        if seconds >= SILENCE_SECONDS_MAX:
+            self.note_failure(at, now)
 
     def note_success(self, at: int) -> None:
         self._failures[at] = 0

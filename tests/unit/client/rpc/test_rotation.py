@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from etcdkit.client.rpc.endpoint import Endpoint
+from etcdkit.client.rpc.health import Health
 from etcdkit.client.rpc.rotation import AVOID_SECONDS_FIRST, AVOID_SECONDS_MAX, Rotation
 
 
@@ -51,3 +53,36 @@ def test_a_failure_that_many_threads_see_counts_once():
         Rotation(3, setbacks).note_failure(0, 0.0)
     assert Rotation(3, setbacks).next(AVOID_SECONDS_FIRST - 0.1) == 1
     assert Rotation(3, setbacks).next(AVOID_SECONDS_FIRST) == 0
+
+
+def test_a_call_that_is_cancelled_at_once_changes_no_turn():
+    rotation = Rotation(3)
+    rotation.note_cancelled(0, 1.0, 1.001)
+    assert rotation.order(0, 2.0) == [0, 1, 2]
+
+
+def test_cancelled_calls_do_not_make_a_member_preferred_that_has_failed_or_was_silent_for_longer():
+    rotation = Rotation(3)
+    rotation.note_failure(0, 0.0)
+    rotation.note_cancelled(1, 0.0, 0.5)
+    for _ in range(100):
+        rotation.note_cancelled(2, 1.0, 1.1)
+    assert rotation.order(0, 2.0) == [2, 1, 0]
+    assert rotation.order(0, 2.0 + AVOID_SECONDS_FIRST) == [0, 1, 2]
+
+
+def test_a_caller_that_always_cancels_returns_to_a_member_that_has_failed_earlier():
+    rotation = Rotation(2)
+    rotation.note_failure(1, 0.0)
+    for began_at in (0.0, 1.0, 2.0):
+        assert rotation.next(began_at) == 0
+        rotation.note_cancelled(0, began_at, began_at + 0.4)
+    assert rotation.next(3.0) == 1
+
+
+def test_a_long_call_is_no_silence_if_the_member_has_answered_others(monkeypatch):
+    monkeypatch.setattr("etcdkit.client.rpc.health.monotonic", lambda: 60.0)
+    health = Health([Endpoint("127.0.0.1:1"), Endpoint("127.0.0.1:2")])
+    health.note_success(0)
+    health.note_cancelled(0, began_at=0.0)
+    assert health.order(0) == [0, 1]
