@@ -36,6 +36,7 @@ WORDS: Final = (
     (r"\b__a(enter|exit|iter)__", r"__\1__"),
     (r"\baclosing\b", "closing"),
     (r"\bAsyncGenerator\b", "Generator"),
+    (r"\bAbstractAsyncContextManager\b", "AbstractContextManager"),
     # Modules of the thin client.
     (r"\brpc\.aio_(\w+)", r"rpc.\1"),
     (r"\brpc\.aio\b", "rpc.client"),

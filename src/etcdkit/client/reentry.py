@@ -10,15 +10,14 @@ from types import FrameType
 from typing import Final
 
 RPC_PACKAGE: Final = "etcdkit.client.rpc"
-SYNC_PACKAGE: Final = "etcdkit.client.sync"
 
 
-def count_entries(package: str) -> int:
-    """Return how many calls from other code into that package have not returned yet."""
+def count_entries() -> int:
+    """Return how many calls from other code into the thin client have not returned yet."""
     count, was_inside = 0, False
     frame: FrameType | None = sys._getframe(1)
     while frame is not None:
-        is_inside = frame.f_globals.get("__package__") == package
+        is_inside = frame.f_globals.get("__package__") == RPC_PACKAGE
         if is_inside and not was_inside:
             count += 1
         frame, was_inside = frame.f_back, is_inside

@@ -1,17 +1,21 @@
-"""After `close` has returned, no earlier operation connects or writes. A signal handler can use the client."""
+"""The rules of closing, from `client/aio/lifecycle.py`. A signal handler can use the client."""
 
 import asyncio
 import signal
+import subprocess
+import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
-from etcdkit import AsyncClient, Closed, NotSent, Unreachable
+from etcdkit import AsyncClient, Client, Closed, NotSent, Unreachable
 from etcdkit.client.rpc import AsyncRpcClient
 from etcdkit.testing import EtcdServer
-from tests.client_halves import HALVES, beside, block, done, in_loop, in_thread, until_count
-from tests.e2e.client.test_client_endings import open_sockets
+from tests.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, until_count
+from tests.e2e.client.test_client_endings import open_sockets, within
 from tests.patience import PATIENCE_SECONDS, until
 from tests.reference import free_port
 
@@ -147,3 +151,216 @@ def test_a_handler_releases_a_lock_while_a_call_waits(server):
             timer.join()
             signal.signal(signal.SIGTERM, previous)
         assert client.get("a").mod_revision == revision and client.count("job/") == 0
+
+
+@in_loop
+async def test_only_the_last_block_closes(client):
+    async def visit():
+        async with block(client):
+            await done(client.put("visited", "1"))
+
+    async with block(client):
+        changes = await enter(client.watch("visited"))
+        for start in (done, lambda visit: beside(client, visit), in_thread):
+            await start(visit())
+            assert (await done(changes.read(PATIENCE_SECONDS))).kv.text == "1"
+    with pytest.raises(Closed):
+        await done(changes.read(0))
+
+
+@in_loop
+async def test_a_block_that_begins_just_before_the_close_of_another_is_spared(client):
+    close, watches = client.close, []
+
+    def extended():
+        client.__enter__()
+        watches.append(client.watch("late").__enter__())
+        close()
+
+    async def extended_async():
+        await enter(client)
+        watches.append(await enter(client.watch("late")))
+        await close()
+
+    async with block(client):
+        client.close = extended_async if isinstance(client, AsyncClient) else extended
+    del client.close
+    await done(client.put("late", "1"))
+    assert (await done(watches[0].read(PATIENCE_SECONDS))).kv.text == "1"
+
+
+def test_a_call_that_begins_while_close_runs_is_spared(server, monkeypatch):
+    def begin_calls_first():
+        later.extend([thread.submit(lambda: client.rpc).result(), client.watch("during").__enter__()])
+        disconnect()
+
+    with server.client(timeout=PATIENCE_SECONDS) as client, ThreadPoolExecutor(1) as thread:
+        thread.submit(client.get, "during").result()
+        later, disconnect = [], client._connections.close
+        with monkeypatch.context() as patch:
+            patch.setattr(client._connections, "close", begin_calls_first)
+            client.close()
+        rpc, changes = later
+        thread.submit(rpc.kv.put, b"during", b"1").result()
+        assert changes.read(PATIENCE_SECONDS).kv.text == "1"
+
+
+def test_the_last_block_of_one_event_loop_leaves_the_waits_in_another_block_alone(server):
+    async def scenario():
+        async with server.async_client(timeout=PATIENCE_SECONDS) as client:
+            async with client.lock("loops", ttl=600):
+                waiting = asyncio.create_task(within(client.lock("loops", ttl=600)))
+                await asyncio.sleep(0)
+                other_loop = threading.Thread(target=asyncio.run, args=(within(client),))
+                other_loop.start()
+                other_loop.join()
+                await asyncio.wait({waiting}, timeout=0.1)
+            await waiting
+
+    asyncio.run(scenario())
+
+
+@in_loop
+async def test_close_ends_a_wait_for_the_same_lock_object(client):
+    async with block(client.lock("same", ttl=600)) as lock:
+        waiting = beside(client, within(lock))
+        await until(lambda: len(lock._turns._queue) == 2)
+        await done(client.close())
+        with pytest.raises(Closed):
+            await asyncio.wait_for(waiting, PATIENCE_SECONDS)
+
+
+@in_loop
+async def test_what_is_held_needs_no_connection_that_close_can_end(client, server, monkeypatch):
+    for module in ("aio", "sync"):
+        monkeypatch.setattr(f"etcdkit.client.{module}.lease.KEEP_ALIVES_PER_TTL", 6000)
+    with server.client(timeout=PATIENCE_SECONDS) as judge:
+        async with block(client.lock("kept", ttl=600)) as lock, block(client.register("kept/service", "", ttl=600)):
+            await done(client.close())
+            for name in ("current", "watch"):
+                monkeypatch.setattr(client._connections, name, lambda *_: pytest.fail("the next close could end it"))
+            closed_at = time.monotonic()
+            await until(lambda: lock.lost.expires_at > closed_at + 600)
+            judge.delete("kept/service")
+            await until_count(judge, "kept/", 2)
+            assert not lock.lost.is_set()
+        await until_count(judge, "kept/", 0)
+
+
+@in_loop
+async def test_a_release_outlasts_many_closes(client, server, monkeypatch):
+    for module in ("aio", "sync"):
+        monkeypatch.setattr(f"etcdkit.client.{module}.lifecycle.END_SECONDS", 0)
+    lock = await enter(client.lock("released", ttl=600))
+    await done(client.close())  # the release must connect first
+    server.member.pause()
+    try:
+        releasing = beside(client, leave(lock))
+        for _ in range(3):
+            await asyncio.sleep(0.25)
+            await done(client.close())
+    finally:
+        server.member.resume()
+    await releasing
+    await until_count(client, "released/", 0)
+
+
+@in_loop
+async def test_a_call_that_close_ends_is_no_failure_of_its_member(client, server):
+    async def read():
+        await done(client.get("a"))
+        server.member.pause()
+        is_paused.set()
+        with suppress(NotSent):
+            await done(client.get("a"))
+
+    is_paused = threading.Event()
+    reading = beside(client, read())
+    try:
+        await until(is_paused.is_set)
+        while not (await asyncio.wait({reading}, timeout=0.05))[0]:
+            await done(client.close())
+    finally:
+        server.member.resume()
+    assert not client.options.setbacks
+
+
+def test_a_subclass_may_extend_close(server):
+    class Counting(Client):
+        closes = 0
+
+        def close(self):
+            self.closes += 1
+            super().close()
+
+    sockets, client = open_sockets(), Counting(server.endpoint, timeout=PATIENCE_SECONDS)
+    rpc = client.rpc
+    for count in (1, 2):
+        with client, client:
+            rpc.maintenance.status()
+        assert client.closes == count and open_sockets() <= sockets
+
+
+def test_a_block_ends_without_an_event_loop(server):
+    client = asyncio.run(enter(server.async_client()))
+    with pytest.raises(StopIteration):
+        leave(client).send(None)
+
+
+WAITER = """
+import os, sys, threading, time
+from etcdkit import Client, EtcdError
+from etcdkit.client.sync import lifecycle
+lifecycle.END_SECONDS = 1e6
+client = Client(sys.argv[1], namespace=f"{os.getpid()}/", timeout=None)
+lease = client.grant_lease(600)
+client.put(f"lock/{lease:x}", "", lease=lease)
+waiter = threading.Thread(target=client.lock("lock", ttl=600).acquire, daemon=True)
+waiter.start()
+while client.count("lock/") < 2:
+    time.sleep(0.01)
+"""
+# These libraries run a signal handler in their hub, as they do a timer.
+WITHOUT_WAITING = {
+    "gevent": f"""
+import gevent.monkey; gevent.monkey.patch_all()
+{WAITER}
+gevent.get_hub().loop.run_callback(client.close)
+threading.excepthook = lambda failure: print("ended" if isinstance(failure.exc_value, EtcdError) else failure)
+waiter.join()
+""",
+    "eventlet": f"""
+import eventlet; eventlet.monkey_patch()
+{WAITER}
+eventlet.hubs.get_hub().schedule_call_global(0, client.close)
+threading.excepthook = lambda failure: print("ended" if isinstance(failure.exc_value, EtcdError) else failure)
+waiter.join()
+""",
+    "fork": f"""
+{WAITER}
+if not os.fork():
+    client.close()
+    print("ended", flush=True)
+    os._exit(0)
+os.wait()
+""",
+    "exit": f"""
+{WAITER}
+def hold(client, write=os.write):
+    try:
+        with client.lock("at exit", ttl=600), client:
+            yield
+    finally:
+        write(1, b"still held" if client.count("at exit/") else b"ended")
+holding = hold(client)
+next(holding)
+""",
+}
+
+
+@pytest.mark.parametrize("place", WITHOUT_WAITING)
+def test_close_neither_raises_nor_hangs_where_it_cannot_wait(server, place):
+    endpoint = server.endpoint.replace("127.0.0.1", "localhost") if place == "exit" else server.endpoint
+    command = [sys.executable, "-Wignore", "-c", WITHOUT_WAITING[place], endpoint]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert (result.returncode, result.stdout.strip(), result.stderr) == (0, "ended", "")

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
+from etcdkit.client.sync import keeper, runtime
 from etcdkit.client.sync import lease as module
-from etcdkit.client.sync import runtime
 from etcdkit.client.sync.lease import Lease
 from etcdkit.pb.rpc_pb2 import LeaseGrantResponse, LeaseKeepAliveResponse
 
@@ -27,7 +27,7 @@ class Cluster:
         self.pauses: list[float] = []
         self.rpc = SimpleNamespace(lease=SimpleNamespace(renewal=lambda number: self))
         monkeypatch.setattr(module, "monotonic", lambda: self.now)
-        monkeypatch.setattr(module, "Background", lambda work, name: SimpleNamespace(start=lambda: None))
+        monkeypatch.setattr(keeper, "Background", lambda work, name: SimpleNamespace(start=lambda: None))
         monkeypatch.setattr(runtime, "monotonic", lambda: self.now)
         self.lease = Lease(self, TTL)  # type: ignore[arg-type]
         self.lease.__enter__()

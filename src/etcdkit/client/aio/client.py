@@ -29,7 +29,7 @@ from etcdkit.client.aio.maintenance import AsyncMaintenance
 from etcdkit.client.aio.mirror import AsyncMirror
 from etcdkit.client.aio.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.aio.registration import AsyncRegistration
-from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value
+from etcdkit.client.aio.runtime import AsyncConnections, AsyncOutcome, Value, current_caller
 from etcdkit.client.aio.scope import AsyncScope
 from etcdkit.client.aio.semaphore import AsyncSemaphore
 from etcdkit.client.aio.stm import AsyncStm, run_transaction, update_key
@@ -37,7 +37,7 @@ from etcdkit.client.aio.txn import AsyncTxn
 from etcdkit.client.aio.watch import AsyncWatch
 from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, make_options
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -104,24 +104,33 @@ class AsyncClient:
         )
         self.options = options
         self.space = options.space
-        self._connections = AsyncConnections(options)
-        self._login = self._connections.login = AsyncSharedLogin(self._connections, timeout)
-        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self._lifecycle = AsyncLifecycle()
+        # async only
+        self._connections = AsyncConnections(options)
+        # end
+        # sync: self._connections = Connections(options, self._lifecycle)
+        self._login = self._connections.login = AsyncSharedLogin(self._connections, timeout)
+        self._spare = _Spare(options, self._login)
+        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
         self.auth = AsyncAuth(self)
 
     async def __aenter__(self) -> AsyncClient:
+        self._lifecycle.enter_block()
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
-        # The function of an `update` may have a block of its own, and the update must still write.
-        if not self._lifecycle.is_caller_in_transaction():
-            await self.close()
+        if self._lifecycle.leave_block():
+            caller = current_caller()
+            try:
+                self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
+                await self.close()
+            finally:
+                self._lifecycle.leaving.discard(caller)
 
     async def close(self) -> None:
-        """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.
+        """End the calls, watches, mirrors and waits that have begun, and their connections. Later calls connect again.
 
         Leases, locks and registrations go on until their own blocks end.
 
@@ -129,18 +138,10 @@ class AsyncClient:
         await client.close()
         ```
         """
-        unsettled = self._lifecycle.close()
-        await self._disconnect()
-        if unsettled:
-            try:
-                await self._lifecycle.wait_settled(unsettled)
-            finally:
-                self._lifecycle.close()
-                await self._disconnect()
-
-    async def _disconnect(self) -> None:
-        await self._connections.close()
-        await self._login.close()
+        if self._lifecycle.maybe_close():
+            await self._connections.close()
+            await self._login.close()
+            await self._lifecycle.wait_settled()
 
     # -- keys
 
@@ -556,3 +557,19 @@ class AsyncClient:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = await self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None
+
+
+class _Spare(AsyncClient):
+    """An `AsyncStore` with the settings and the login of a client, and its own connections. See `keeper`."""
+
+    def __init__(self, options: Options, login: AsyncSharedLogin) -> None:
+        self.options = options
+        self.space = options.space
+        self._lifecycle = AsyncLifecycle()
+        # async only
+        self._connections = AsyncConnections(options)
+        # end
+        # sync: self._connections = Connections(options, self._lifecycle)
+        self._login = self._connections.login = login
+        self._led_queues = deque()
+        self._spare = self

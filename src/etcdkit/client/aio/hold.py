@@ -17,6 +17,7 @@ from contextlib import closing
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
+from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS, AsyncLease
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncFlag
 from etcdkit.client.aio.store import AsyncStore
@@ -50,6 +51,7 @@ class AsyncHold(ABC):
 
     def __init__(self, client: AsyncStore, ttl: int, value: bytes = b"") -> None:
         self._client = client
+        self._keeper = AsyncKeeper(client)
         self._lease = AsyncLease(client, ttl)
         self._key = b""  # with its namespace
         self._value = value
@@ -102,7 +104,7 @@ class AsyncHold(ABC):
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
-            self._guarding = AsyncBackground(self._guard, f"hold {key!r}")
+            self._guarding = self._keeper.background(self._guard, f"hold {key!r}")
             self._guarding.start()
         # async only
         except EtcdError:
@@ -153,7 +155,7 @@ class AsyncHold(ABC):
 
     async def _wait_deleted(self, stopping: AsyncFlag) -> bool:
         """Return True when the key is deleted or counts no longer; False if it must be read again."""
-        self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
+        self._watcher = self._keeper.client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
         self._watcher.supervise()
         try:
             if stopping.is_set():  # `_end` may have missed this watch
@@ -176,7 +178,7 @@ class AsyncHold(ABC):
     async def _check_key(self) -> bool:
         """Return whether the key still counts. Replace a value that comes from a backup."""
         written_at, seconds = self._written_at, attempt_seconds(self._lease.ttl)
-        found = await self._client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
+        found = await self._keeper.client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
         if not found.kvs or found.kvs[0].create_revision > self._revision or await self._is_displaced():
             return False
         if (kv := found.kvs[0]).mod_revision < written_at:
@@ -184,6 +186,6 @@ class AsyncHold(ABC):
                 return False
             entry = put_request(self._key, self._value, lease=kv.lease)
             request = txn_request([compare("mod", self._key, "=", kv.mod_revision)], [entry])
-            if (answer := await self._client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
+            if (answer := await self._keeper.client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
                 self._written_at = answer.header.revision
         return True

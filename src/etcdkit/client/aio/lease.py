@@ -8,7 +8,8 @@ from time import monotonic
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.aio.lifecycle import END_SECONDS, AsyncLifecycle
+from etcdkit.client.aio.keeper import AsyncKeeper
+from etcdkit.client.aio.lifecycle import END_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag, detach, shielded, sleep
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.attempts import KEEP_ALIVES_PER_TTL
@@ -44,7 +45,7 @@ class AsyncLease:
 
     def __init__(self, client: AsyncStore | AsyncRpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
-        self._lifecycle: AsyncLifecycle = getattr(client, "_lifecycle", None) or AsyncLifecycle()
+        self._keeper = AsyncKeeper(client)
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
@@ -60,6 +61,7 @@ class AsyncLease:
                 "the lease is in a block already: use it as it is, or make a new one with client.lease()"
             )
         try:
+            self._keeper = AsyncKeeper(self._client)
             began_at = monotonic()
             request = rpc.LeaseGrantRequest(TTL=self.ttl)
             granted = await self._client.call(GRANT, request, timeout=self._grant_timeout)
@@ -68,7 +70,7 @@ class AsyncLease:
             self.id, self.ttl = granted.ID, granted.TTL
             # Counted from before the request: the cluster must not end it earlier than we think.
             self.lost.expires_at = began_at + granted.TTL
-            self._renewing = AsyncBackground(self._renew, f"lease {self.id:x}")
+            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}")
             self._renewing.start()
         except BaseException:
             if self._renewing is None:
@@ -96,34 +98,38 @@ class AsyncLease:
         if not self._is_revoked:
             await renewing.stop(None, STOP_SECONDS)
             return
-        try:
-            self._lifecycle.note_unsettled(renewing)
-            await renewing.stop(lost.set, STOP_SECONDS)
-            lost.set()
-            if not await self._revoke(number, min(lost.expires_at, monotonic() + self._end_seconds)):
-                detach(partial(self._revoke_later, number, lost.expires_at, self._lifecycle.closings))
-        finally:
-            self._lifecycle.unsettled.pop(renewing, None)
+        async with self._keeper.block:
+            lifecycle = self._keeper.lifecycle
+            try:
+                lifecycle.note_unsettled(renewing)
+                await renewing.stop(lost.set, STOP_SECONDS)
+                lost.set()
+                deadline = min(lost.expires_at, monotonic() + self._end_seconds)
+                if monotonic() < deadline and not await self._revoke(number, deadline):
+                    detach(partial(self._revoke_later, number, lost.expires_at))
+            finally:
+                lifecycle.unsettled.pop(renewing, None)
 
-    async def _revoke(self, number: int, deadline: float, *, outlasts_close: bool = True) -> bool:
+    async def _revoke(self, number: int, deadline: float) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
-        try:
-            if (seconds := deadline - monotonic()) > 0:
-                await self._client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), seconds)
-        except EtcdError as error:
-            if outlasts_close and error.reason == CLOSED_REASON:  # `close` waits for this attempt
-                return await self._revoke(number, deadline, outlasts_close=False)
-            return not is_transient(error)
+        for client in (self._keeper.client, self._keeper.spare):
+            try:
+                await client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
+                return True
+            except EtcdError as error:
+                if error.reason != CLOSED_REASON:
+                    return not is_transient(error)
         return True
 
-    async def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
-        while closings == self._lifecycle.closings and not await self._revoke(number, expires_at, outlasts_close=False):
-            await sleep(RETRY_SECONDS)
+    async def _revoke_later(self, number: int, expires_at: float) -> None:
+        async with self._keeper.block:
+            while monotonic() < expires_at and not await self._revoke(number, expires_at):
+                await sleep(RETRY_SECONDS)
 
     async def _renew(self, stopping: AsyncFlag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""
         number, lost = self.id, self.lost  # the next block has others
-        client = self._client.rpc
+        client = self._keeper.client.rpc
         renewal = client.lease.renewal(number)
         pause = self.ttl / KEEP_ALIVES_PER_TTL
         try:
@@ -133,15 +139,16 @@ class AsyncLease:
                     logger().warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
                 if lost.is_set():
                     return
-                if client is not self._client.rpc:  # it was closed, and has new connections
+                if client is not self._keeper.client.rpc:  # it was closed
                     renewal.close()
-                    client = self._client.rpc
+                    client = self._keeper.client.rpc
                     renewal = client.lease.renewal(number)
                 try:
                     answer = await renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
                     logger().info("lease %x was not renewed: %s", number, error.reason or error)
-                    pause = min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
+                    was_closed = client is not self._keeper.client.rpc
+                    pause = 0.0 if was_closed else min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
                 if answer.TTL <= 0:
                     if not lost.is_set():

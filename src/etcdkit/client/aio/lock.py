@@ -138,7 +138,7 @@ class AsyncLock:
         deadline, scope = deadline_after(seconds), AsyncScope(self._client)
         ticket, hold = object(), None
         try:
-            if not await self._turns.take(seconds, ticket):
+            if not await self._turns.take(seconds, ticket, scope):
                 raise TimeoutError(HELD_TEXT)
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False

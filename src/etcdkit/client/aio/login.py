@@ -11,9 +11,9 @@ from typing import Final
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.client.aio.runtime import AsyncBackground, AsyncConnections, AsyncFlag, current_home
-from etcdkit.client.core.failure import with_reason
+from etcdkit.client.core.failure import CLOSED_REASON, with_reason
 
-# sync: from etcdkit.client.reentry import RPC_PACKAGE, count_entries
+# sync: from etcdkit.client.reentry import count_entries
 from etcdkit.client.rpc.aio_caller import AsyncCaller, AsyncLogin
 from etcdkit.client.rpc.aio_pool import AsyncPool
 
@@ -24,7 +24,8 @@ LOOK_SECONDS: Final = 0.05
 
 
 class _Attempt:
-    def __init__(self) -> None:
+    def __init__(self, pool: AsyncPool) -> None:
+        self.pool = pool  # of the call that has started it
         self.is_over = AsyncFlag()
         self.error: EtcdError | None = None
         self.work: AsyncBackground | None = None
@@ -40,15 +41,15 @@ class AsyncSharedLogin(AsyncLogin):
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     async def renew(self, client: AsyncCaller, deadline: float | None) -> None:
-        # sync: if count_entries(RPC_PACKAGE) > 1:  # in a signal handler: the shared login may wait for this thread
+        # sync: if count_entries() > 1:  # in a signal handler: the shared login may wait for this thread
         # sync:     return super().renew(client, deadline)
         pool = client.pool
         await client.connected(deadline)  # if no member can be reached, this says why
-        home, own = current_home(), _Attempt()
+        home, own = current_home(), _Attempt(pool)
         try:
             attempt = self._attempts.setdefault(home, own)
             if attempt is own:
-                own.work = AsyncBackground(partial(self._log_in, home, own, pool), "login")
+                own.work = AsyncBackground(partial(self._log_in, home, own, client), "login")
                 own.work.start()
         except BaseException as failure:  # no call may wait for a login that has not started
             self._forget(home, own)
@@ -59,19 +60,21 @@ class AsyncSharedLogin(AsyncLogin):
             pool.check_open()
             await client.connected(deadline)
         if (error := attempt.error) is not None:
-            raise with_reason(type(error)(error.text, error.code), error.reason)
+            if error.reason != CLOSED_REASON:  # otherwise only the caller's own pool tells whether its call has ended
+                raise with_reason(type(error)(error.text, error.code), error.reason)
+            # sync: super().renew(client, deadline)  # the next `close` could end another shared login
 
     async def close(self) -> None:
-        """End the login that runs."""
-        attempt = self._attempts.pop(current_home(), None)
-        if attempt is not None and attempt.work is not None:
-            attempt.is_over.set()
+        """End the login that runs, if its connections were closed. Later calls that wait for it start another one."""
+        attempt = self._attempts.get(current_home())
+        if attempt is not None and attempt.work is not None and attempt.pool.is_over:
+            self._forget(current_home(), attempt)
             await attempt.work.stop()
 
-    async def _log_in(self, home: object, attempt: _Attempt, pool: AsyncPool, stopping: AsyncFlag) -> None:
+    async def _log_in(self, home: object, attempt: _Attempt, client: AsyncCaller, stopping: AsyncFlag) -> None:
         try:
-            client = self._connections.current()
-            if self.token is None and not pool.is_over:
+            # sync: client = self._connections.current()  # each thread has its own
+            if self.token is None and not attempt.pool.is_over:
                 await client.authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error

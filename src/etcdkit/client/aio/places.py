@@ -68,7 +68,7 @@ class AsyncPlace(AsyncHold):
         self._limit = limit
 
     async def _is_displaced(self) -> bool:
-        wait = AsyncWait(self._client, attempt_seconds(self._lease.ttl))
+        wait = AsyncWait(self._keeper.client, attempt_seconds(self._lease.ttl))
         _, ahead = await read_places(wait, self._prefix, self._limit, (self._key, self._revision))
         return len(ahead) >= self._limit
 

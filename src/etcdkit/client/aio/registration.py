@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from functools import partial
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.aio.hold import AsyncHold, attempt_seconds
+from etcdkit.client.aio.keeper import AsyncKeeper
 from etcdkit.client.aio.lease import RETRY_SECONDS
 from etcdkit.client.aio.runtime import INTERRUPTS, AsyncBackground, AsyncFlag
 from etcdkit.client.aio.store import AsyncStore
@@ -71,8 +73,9 @@ class AsyncRegistration:
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the registration is in a block already: enter it only once at a time")
         try:
-            self._hold = await self._register(None)
-            self._keeping = AsyncBackground(self._keep, f"registration {self._key!r}")
+            keeper = AsyncKeeper(self._client)
+            self._hold = await self._register(self._client, None)
+            self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
             self._keeping.start()
         except BaseException:
             await self._end()
@@ -123,8 +126,8 @@ class AsyncRegistration:
         if self._hold is not None:
             self._hold.lost.set()
 
-    async def _register(self, timeout: float | None) -> AsyncRegistrationHold:
-        hold = AsyncRegistrationHold(self._client, self._key, self._value, self._ttl)
+    async def _register(self, client: AsyncStore, timeout: float | None) -> AsyncRegistrationHold:
+        hold = AsyncRegistrationHold(client, self._key, self._value, self._ttl)
         try:
             await hold._begin(timeout)
         except INTERRUPTS:
@@ -132,13 +135,13 @@ class AsyncRegistration:
             raise
         return hold
 
-    async def _keep(self, stopping: AsyncFlag) -> None:
+    async def _keep(self, keeper: AsyncKeeper[AsyncStore], stopping: AsyncFlag) -> None:
         while (old := self._hold) is not None and not stopping.is_set():
             await old.lost.wait()
             if stopping.is_set():
                 return
             try:
-                new = await self._register(attempt_seconds(self._ttl))
+                new = await self._register(keeper.client, attempt_seconds(self._ttl))
             except EtcdError as error:
                 logger().warning("%r is not registered, trying again: %s", self._key, error)
                 await stopping.wait_for(RETRY_SECONDS)

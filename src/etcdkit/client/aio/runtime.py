@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import threading
 import weakref
 from asyncio import sleep as sleep
 from collections.abc import Awaitable, Callable, Coroutine
@@ -205,8 +206,13 @@ def _call_in(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) ->
 
 
 def current_caller() -> object:
-    """Return the task that calls."""
-    return asyncio.current_task()
+    """Return the task that calls; the thread if no loop runs, as in a forked process."""
+    return threading.current_thread() if _find_loop() is None else asyncio.current_task()
+
+
+def can_wait() -> bool:
+    """Return whether other tasks run while the caller waits."""
+    return _find_loop() is not None
 
 
 def current_home() -> object:

@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 import threading
+from math import inf
+from time import monotonic
 
 from etcdkit.client.aio.runtime import AsyncFlag
+from etcdkit.client.aio.scope import AsyncScope
+from etcdkit.client.aio.waiting import LOOK_SECONDS
+from etcdkit.client.errors import Closed
 
 
 class AsyncTurns:
@@ -14,15 +19,24 @@ class AsyncTurns:
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._queue: dict[object, AsyncFlag | None] = {}  # the first one has the turn; None: it did not have to wait
 
-    async def take(self, seconds: float | None, ticket: object) -> bool:
-        """Wait at most that long for the turn (None: no limit); return whether the caller has it."""
+    async def take(self, seconds: float | None, ticket: object, scope: AsyncScope | None = None) -> bool:
+        """Wait at most that long for the turn (None: no limit); return whether the caller has it.
+
+        Raise Closed if the client of `scope` is closed meanwhile.
+        """
         with self._guard:
             own = self._queue[ticket] = AsyncFlag() if self._queue else None
             if len(self._queue) == 1:  # a signal handler may have ended the other turn just now
                 return True
         has_turn = False
+        deadline = inf if seconds is None else monotonic() + seconds
         try:
-            has_turn = own is None or await own.wait_for(seconds)
+            while own is not None and not await own.wait_for(min(deadline - monotonic(), LOOK_SECONDS)):
+                if monotonic() >= deadline:
+                    return False
+                if scope is not None and scope.is_closed_anywhere:
+                    raise Closed
+            has_turn = True
         finally:
             if not has_turn:
                 self.leave(ticket)

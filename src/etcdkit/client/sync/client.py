@@ -21,7 +21,7 @@ from google.protobuf.message import Message
 from etcdkit.base.errors import EtcdError, LeaseNotFound
 from etcdkit.client.core.failure import explain
 from etcdkit.client.operations import Condition, delete, lease_id, sorted_range
-from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, make_options
+from etcdkit.client.options import TIMEOUT_SECONDS_DEFAULT, Default, Options, make_options
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.request import compare, txn_request, watch_request
@@ -37,7 +37,7 @@ from etcdkit.client.sync.maintenance import Maintenance
 from etcdkit.client.sync.mirror import Mirror
 from etcdkit.client.sync.pages import PAGE_KEYS, read_pages, read_prefix
 from etcdkit.client.sync.registration import Registration
-from etcdkit.client.sync.runtime import Connections, Outcome, Value
+from etcdkit.client.sync.runtime import Connections, Outcome, Value, current_caller
 from etcdkit.client.sync.scope import Scope
 from etcdkit.client.sync.semaphore import Semaphore
 from etcdkit.client.sync.stm import Stm, run_transaction, update_key
@@ -105,24 +105,30 @@ class Client:
         )
         self.options = options
         self.space = options.space
-        self._connections = Connections(options)
-        self._login = self._connections.login = SharedLogin(self._connections, timeout)
-        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self._lifecycle = Lifecycle()
+        self._connections = Connections(options, self._lifecycle)
+        self._login = self._connections.login = SharedLogin(self._connections, timeout)
+        self._spare = _Spare(options, self._login)
+        self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
         self.auth = Auth(self)
 
     def __enter__(self) -> Client:
+        self._lifecycle.enter_block()
         return self
 
     def __exit__(self, *exc_info: object) -> None:
-        # The function of an `update` may have a block of its own, and the update must still write.
-        if not self._lifecycle.is_caller_in_transaction():
-            self.close()
+        if self._lifecycle.leave_block():
+            caller = current_caller()
+            try:
+                self._lifecycle.leaving.add(caller)  # not an argument: the `close` of a subclass takes none
+                self.close()
+            finally:
+                self._lifecycle.leaving.discard(caller)
 
     def close(self) -> None:
-        """End all calls, watches, mirrors and waits, and close the connections. A later request opens them again.
+        """End the calls, watches, mirrors and waits that have begun, and their connections. Later calls connect again.
 
         Leases, locks and registrations go on until their own blocks end.
 
@@ -130,18 +136,10 @@ class Client:
         client.close()
         ```
         """
-        unsettled = self._lifecycle.close()
-        self._disconnect()
-        if unsettled:
-            try:
-                self._lifecycle.wait_settled(unsettled)
-            finally:
-                self._lifecycle.close()
-                self._disconnect()
-
-    def _disconnect(self) -> None:
-        self._connections.close()
-        self._login.close()
+        if self._lifecycle.maybe_close():
+            self._connections.close()
+            self._login.close()
+            self._lifecycle.wait_settled()
 
     # -- keys
 
@@ -543,3 +541,16 @@ class Client:
         request = txn_request([compare(field, put.key, "=", revision)], [put])
         answer = self.call(method.KV_TXN, request, timeout=timeout)
         return answer.header.revision if answer.succeeded else None
+
+
+class _Spare(Client):
+    """An `Store` with the settings and the login of a client, and its own connections. See `keeper`."""
+
+    def __init__(self, options: Options, login: SharedLogin) -> None:
+        self.options = options
+        self.space = options.space
+        self._lifecycle = Lifecycle()
+        self._connections = Connections(options, self._lifecycle)
+        self._login = self._connections.login = login
+        self._led_queues = deque()
+        self._spare = self

@@ -26,6 +26,7 @@ from etcdkit.client.operations import Condition, IsHeld
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request, watch_request
 from etcdkit.client.rpc.watch import Watcher
+from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS, Lease
 from etcdkit.client.sync.runtime import Background, Flag
 from etcdkit.client.sync.store import Store
@@ -51,6 +52,7 @@ class Hold(ABC):
 
     def __init__(self, client: Store, ttl: int, value: bytes = b"") -> None:
         self._client = client
+        self._keeper = Keeper(client)
         self._lease = Lease(client, ttl)
         self._key = b""  # with its namespace
         self._value = value
@@ -103,7 +105,7 @@ class Hold(ABC):
             if self.lost.is_set():
                 raise LeaseLost
             self._key, self._revision, self._written_at = key, revision, revision
-            self._guarding = Background(self._guard, f"hold {key!r}")
+            self._guarding = self._keeper.background(self._guard, f"hold {key!r}")
             self._guarding.start()
         except BaseException:
             self._give_up()
@@ -147,7 +149,7 @@ class Hold(ABC):
 
     def _wait_deleted(self, stopping: Flag) -> bool:
         """Return True when the key is deleted or counts no longer; False if it must be read again."""
-        self._watcher = self._client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
+        self._watcher = self._keeper.client.open_watch(watch_request(self._key, filters=[rpc.WatchCreateRequest.NOPUT]))
         self._watcher.supervise()
         try:
             if stopping.is_set():  # `_end` may have missed this watch
@@ -170,7 +172,7 @@ class Hold(ABC):
     def _check_key(self) -> bool:
         """Return whether the key still counts. Replace a value that comes from a backup."""
         written_at, seconds = self._written_at, attempt_seconds(self._lease.ttl)
-        found = self._client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
+        found = self._keeper.client.call(method.KV_RANGE, range_request(self._key), timeout=seconds)
         if not found.kvs or found.kvs[0].create_revision > self._revision or self._is_displaced():
             return False
         if (kv := found.kvs[0]).mod_revision < written_at:
@@ -178,6 +180,6 @@ class Hold(ABC):
                 return False
             entry = put_request(self._key, self._value, lease=kv.lease)
             request = txn_request([compare("mod", self._key, "=", kv.mod_revision)], [entry])
-            if (answer := self._client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
+            if (answer := self._keeper.client.call(IDEMPOTENT_TXN, request, timeout=seconds)).succeeded:
                 self._written_at = answer.header.revision
         return True

@@ -16,7 +16,8 @@ from etcdkit.client.operations import NOT_BEGUN
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.space import to_ttl
-from etcdkit.client.sync.lifecycle import END_SECONDS, Lifecycle
+from etcdkit.client.sync.keeper import Keeper
+from etcdkit.client.sync.lifecycle import END_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag, detach, shielded, sleep
 from etcdkit.client.sync.store import Store
 from etcdkit.client.writes import GRANT, REVOKE
@@ -45,7 +46,7 @@ class Lease:
 
     def __init__(self, client: Store | RpcClient, ttl: int, *, is_revoked: bool = True) -> None:
         self._client = client
-        self._lifecycle: Lifecycle = getattr(client, "_lifecycle", None) or Lifecycle()
+        self._keeper = Keeper(client)
         self._is_revoked = is_revoked
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
@@ -61,6 +62,7 @@ class Lease:
                 "the lease is in a block already: use it as it is, or make a new one with client.lease()"
             )
         try:
+            self._keeper = Keeper(self._client)
             began_at = monotonic()
             request = rpc.LeaseGrantRequest(TTL=self.ttl)
             granted = self._client.call(GRANT, request, timeout=self._grant_timeout)
@@ -69,7 +71,7 @@ class Lease:
             self.id, self.ttl = granted.ID, granted.TTL
             # Counted from before the request: the cluster must not end it earlier than we think.
             self.lost.expires_at = began_at + granted.TTL
-            self._renewing = Background(self._renew, f"lease {self.id:x}")
+            self._renewing = self._keeper.background(self._renew, f"lease {self.id:x}")
             self._renewing.start()
         except BaseException:
             if self._renewing is None:
@@ -97,34 +99,38 @@ class Lease:
         if not self._is_revoked:
             renewing.stop(None, STOP_SECONDS)
             return
-        try:
-            self._lifecycle.note_unsettled(renewing)
-            renewing.stop(lost.set, STOP_SECONDS)
-            lost.set()
-            if not self._revoke(number, min(lost.expires_at, monotonic() + self._end_seconds)):
-                detach(partial(self._revoke_later, number, lost.expires_at, self._lifecycle.closings))
-        finally:
-            self._lifecycle.unsettled.pop(renewing, None)
+        with self._keeper.block:
+            lifecycle = self._keeper.lifecycle
+            try:
+                lifecycle.note_unsettled(renewing)
+                renewing.stop(lost.set, STOP_SECONDS)
+                lost.set()
+                deadline = min(lost.expires_at, monotonic() + self._end_seconds)
+                if monotonic() < deadline and not self._revoke(number, deadline):
+                    detach(partial(self._revoke_later, number, lost.expires_at))
+            finally:
+                lifecycle.unsettled.pop(renewing, None)
 
-    def _revoke(self, number: int, deadline: float, *, outlasts_close: bool = True) -> bool:
+    def _revoke(self, number: int, deadline: float) -> bool:
         """Return False if another attempt may help. A lease that cannot be revoked ends by itself."""
-        try:
-            if (seconds := deadline - monotonic()) > 0:
-                self._client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), seconds)
-        except EtcdError as error:
-            if outlasts_close and error.reason == CLOSED_REASON:  # `close` waits for this attempt
-                return self._revoke(number, deadline, outlasts_close=False)
-            return not is_transient(error)
+        for client in (self._keeper.client, self._keeper.spare):
+            try:
+                client.rpc.call(REVOKE, rpc.LeaseRevokeRequest(ID=number), max(deadline - monotonic(), 0.0))
+                return True
+            except EtcdError as error:
+                if error.reason != CLOSED_REASON:
+                    return not is_transient(error)
         return True
 
-    def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
-        while closings == self._lifecycle.closings and not self._revoke(number, expires_at, outlasts_close=False):
-            sleep(RETRY_SECONDS)
+    def _revoke_later(self, number: int, expires_at: float) -> None:
+        with self._keeper.block:
+            while monotonic() < expires_at and not self._revoke(number, expires_at):
+                sleep(RETRY_SECONDS)
 
     def _renew(self, stopping: Flag) -> None:
         """Renew the lease until it is lost, or no longer wanted."""
         number, lost = self.id, self.lost  # the next block has others
-        client = self._client.rpc
+        client = self._keeper.client.rpc
         renewal = client.lease.renewal(number)
         pause = self.ttl / KEEP_ALIVES_PER_TTL
         try:
@@ -134,15 +140,16 @@ class Lease:
                     logger().warning("lease %x is lost: it was not renewed for %d s", number, self.ttl)
                 if lost.is_set():
                     return
-                if client is not self._client.rpc:  # it was closed, and has new connections
+                if client is not self._keeper.client.rpc:  # it was closed
                     renewal.close()
-                    client = self._client.rpc
+                    client = self._keeper.client.rpc
                     renewal = client.lease.renewal(number)
                 try:
                     answer = renewal.renew(lost.expires_at - began_at)
                 except EtcdError as error:
                     logger().info("lease %x was not renewed: %s", number, error.reason or error)
-                    pause = min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
+                    was_closed = client is not self._keeper.client.rpc
+                    pause = 0.0 if was_closed else min(RETRY_SECONDS, self.ttl / KEEP_ALIVES_PER_TTL)
                     continue
                 if answer.TTL <= 0:
                     if not lost.is_set():

@@ -1,18 +1,26 @@
 # Generated from client/aio/lifecycle.py by tools/generate_sync_client.py. Do not edit.
-"""What `close` does to the operations that are running.
+"""When a client closes, and what that ends.
 
-A closed client connects again for its next request. So an operation with several requests must notice a `close` between
-two of them. Its clean-up may still revoke a lease, and `close` waits for that.
+Rules
+  1. `close` ends the calls that began before it, and nothing else. A later call connects again, even while that `close`
+     is still running. A call with several requests counts as one (`scope`).
+  2. A block of the client closes it only if no other block is open, in any thread or task. Each event loop counts its
+     own blocks, and closes its own connections.
+  3. Held leases, locks and registrations belong to their own blocks. No `close` disturbs their renewal or their release
+     (`keeper`).
+  4. `close` waits for clean-up only where waiting is possible. Elsewhere it neither raises nor hangs. A subclass may
+     extend it.
 
-Each event loop closes only its own connections, so the requests of other loops go on. Waits end in all of them.
+There is no mutex: a signal handler, a forked process or the interpreter's exit could find it taken for ever.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from time import monotonic
 from typing import Final
 
-from etcdkit.client.sync.runtime import current_caller, current_home, sleep
+from etcdkit.client.sync.runtime import can_wait, current_caller, current_home, sleep
 
 # The end of a block waits so long for the revocation, enough to ask three members; the background does the rest.
 END_SECONDS: Final = 5.0
@@ -23,30 +31,49 @@ class Lifecycle:
     """Of one client."""
 
     def __init__(self) -> None:
-        self.closings = 0
+        self.closings = 0  # what has begun at a smaller count has begun before a `close`
         self.closed_at: dict[int, int] = {}  # `closings`, by the hash of a home: the home would keep its loop alive
-        # Home and caller of all that `close` waits for. Entries leave with a plain `pop`, before which no signal
-        # handler can run.
-        self.unsettled: dict[object, tuple[object, object]] = {}
+        self.waits_ended_at = 0  # `closings` when the waits of all event loops were last ended
+        self._blocks: list[object] = []  # the home of each open block
+        self.leaving: set[object] = set()  # the callers whose `close` comes from the end of a block
+        # Home, caller and `closings` of all that `close` waits for. Entries leave with a plain `pop`, before which no
+        # signal handler can run.
+        self.unsettled: dict[object, tuple[object, object, int]] = {}
         self.transactions: dict[object, object] = {}  # the caller of each running `update` or `transact`
+
+    def enter_block(self) -> None:
+        self._blocks.append(current_home())
+
+    def leave_block(self) -> bool:
+        """Return whether it was the last one. A block in the function of a transaction counts as nested."""
+        with suppress(ValueError):  # it began in the parent process, or in another event loop
+            self._blocks.remove(current_home())
+        return current_home() not in self._blocks and current_caller() not in self.transactions.copy().values()
 
     def note_transaction(self, ticket: object) -> None:
         self.transactions[ticket] = current_caller()
 
-    def is_caller_in_transaction(self) -> bool:
-        return current_caller() in self.transactions.copy().values()
-
     def note_unsettled(self, ticket: object) -> None:
-        self.unsettled[ticket] = current_home(), current_caller()
+        self.unsettled[ticket] = current_home(), current_caller(), self.closings
 
-    def close(self) -> list[object]:
-        """Return the tickets for which the caller can wait. A signal handler cannot wait for its own thread."""
+    def maybe_close(self) -> bool:
+        """Separate the earlier calls from the later ones, unless a new block has begun since the last one ended."""
+        home = current_home()
+        key = hash(home)
+        spared = self._blocks if current_caller() in self.leaving else []
+        # No function is called from here on, so Python runs no other thread and no signal handler in between.
+        if home in spared:
+            return False
         self.closings += 1
-        self.closed_at[hash(current_home())] = self.closings
-        entries = self.unsettled.copy().items()
-        return [ticket for ticket, (home, caller) in entries if home == current_home() and caller != current_caller()]
+        self.closed_at[key] = self.closings
+        if not spared:
+            self.waits_ended_at = self.closings
+        return True
 
-    def wait_settled(self, tickets: list[object]) -> None:
-        deadline = monotonic() + END_SECONDS
-        while any(ticket in self.unsettled for ticket in tickets) and monotonic() < deadline:
-            sleep(LOOK_SECONDS)
+    def wait_settled(self) -> None:
+        """Wait for the clean-up of the calls that were ended. A signal handler cannot wait for its own thread."""
+        deadline, closed_at = monotonic() + END_SECONDS, self.closed_at[hash(current_home())]
+        for ticket, (home, caller, began_at) in self.unsettled.copy().items():
+            if began_at < closed_at and home == current_home() and caller != current_caller() and can_wait():
+                while ticket in self.unsettled and monotonic() < deadline:
+                    sleep(LOOK_SECONDS)

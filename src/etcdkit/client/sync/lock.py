@@ -139,7 +139,7 @@ class Lock:
         deadline, scope = deadline_after(seconds), Scope(self._client)
         ticket, hold = object(), None
         try:
-            if not self._turns.take(seconds, ticket):
+            if not self._turns.take(seconds, ticket, scope):
                 raise TimeoutError(HELD_TEXT)
             hold = self._hold if self._is_fresh else self._new_hold()
             self._is_fresh = False

@@ -11,8 +11,8 @@ from functools import partial
 from typing import Final
 
 from etcdkit.base.errors import EtcdError
-from etcdkit.client.core.failure import with_reason
-from etcdkit.client.reentry import RPC_PACKAGE, count_entries
+from etcdkit.client.core.failure import CLOSED_REASON, with_reason
+from etcdkit.client.reentry import count_entries
 from etcdkit.client.rpc.caller import Caller, Login
 from etcdkit.client.rpc.pool import Pool
 from etcdkit.client.sync.runtime import Background, Connections, Flag, current_home
@@ -24,7 +24,8 @@ LOOK_SECONDS: Final = 0.05
 
 
 class _Attempt:
-    def __init__(self) -> None:
+    def __init__(self, pool: Pool) -> None:
+        self.pool = pool  # of the call that has started it
         self.is_over = Flag()
         self.error: EtcdError | None = None
         self.work: Background | None = None
@@ -40,15 +41,15 @@ class SharedLogin(Login):
         self._attempts: dict[object, _Attempt] = {}  # by `current_home`; a lock would not survive a fork
 
     def renew(self, client: Caller, deadline: float | None) -> None:
-        if count_entries(RPC_PACKAGE) > 1:  # in a signal handler: the shared login may wait for this thread
+        if count_entries() > 1:  # in a signal handler: the shared login may wait for this thread
             return super().renew(client, deadline)
         pool = client.pool
         client.connected(deadline)  # if no member can be reached, this says why
-        home, own = current_home(), _Attempt()
+        home, own = current_home(), _Attempt(pool)
         try:
             attempt = self._attempts.setdefault(home, own)
             if attempt is own:
-                own.work = Background(partial(self._log_in, home, own, pool), "login")
+                own.work = Background(partial(self._log_in, home, own, client), "login")
                 own.work.start()
         except BaseException as failure:  # no call may wait for a login that has not started
             self._forget(home, own)
@@ -59,19 +60,21 @@ class SharedLogin(Login):
             pool.check_open()
             client.connected(deadline)
         if (error := attempt.error) is not None:
-            raise with_reason(type(error)(error.text, error.code), error.reason)
+            if error.reason != CLOSED_REASON:  # otherwise only the caller's own pool tells whether its call has ended
+                raise with_reason(type(error)(error.text, error.code), error.reason)
+            super().renew(client, deadline)  # the next `close` could end another shared login
 
     def close(self) -> None:
-        """End the login that runs."""
-        attempt = self._attempts.pop(current_home(), None)
-        if attempt is not None and attempt.work is not None:
-            attempt.is_over.set()
+        """End the login that runs, if its connections were closed. Later calls that wait for it start another one."""
+        attempt = self._attempts.get(current_home())
+        if attempt is not None and attempt.work is not None and attempt.pool.is_over:
+            self._forget(current_home(), attempt)
             attempt.work.stop()
 
-    def _log_in(self, home: object, attempt: _Attempt, pool: Pool, stopping: Flag) -> None:
+    def _log_in(self, home: object, attempt: _Attempt, client: Caller, stopping: Flag) -> None:
         try:
-            client = self._connections.current()
-            if self.token is None and not pool.is_over:
+            client = self._connections.current()  # each thread has its own
+            if self.token is None and not attempt.pool.is_over:
                 client.authenticate(self._seconds)
         except EtcdError as error:
             attempt.error = error

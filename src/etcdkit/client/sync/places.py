@@ -69,7 +69,7 @@ class Place(Hold):
         self._limit = limit
 
     def _is_displaced(self) -> bool:
-        wait = Wait(self._client, attempt_seconds(self._lease.ttl))
+        wait = Wait(self._keeper.client, attempt_seconds(self._lease.ttl))
         _, ahead = read_places(wait, self._prefix, self._limit, (self._key, self._revision))
         return len(ahead) >= self._limit
 

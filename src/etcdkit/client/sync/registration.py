@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from functools import partial
 
 from etcdkit.base.errors import EtcdError, LeaseNotFound, PermissionDenied
 from etcdkit.client.log import logger
@@ -12,6 +13,7 @@ from etcdkit.client.rpc.method import USE_DEFAULT
 from etcdkit.client.rpc.request import compare, put_request, range_request, txn_request
 from etcdkit.client.space import Text, to_bytes
 from etcdkit.client.sync.hold import Hold, attempt_seconds
+from etcdkit.client.sync.keeper import Keeper
 from etcdkit.client.sync.lease import RETRY_SECONDS
 from etcdkit.client.sync.runtime import INTERRUPTS, Background, Flag
 from etcdkit.client.sync.store import Store
@@ -72,8 +74,9 @@ class Registration:
         if not self._in_block.acquire(blocking=False):
             raise RuntimeError("the registration is in a block already: enter it only once at a time")
         try:
-            self._hold = self._register(None)
-            self._keeping = Background(self._keep, f"registration {self._key!r}")
+            keeper = Keeper(self._client)
+            self._hold = self._register(self._client, None)
+            self._keeping = keeper.background(partial(self._keep, keeper), f"registration {self._key!r}")
             self._keeping.start()
         except BaseException:
             self._end()
@@ -124,8 +127,8 @@ class Registration:
         if self._hold is not None:
             self._hold.lost.set()
 
-    def _register(self, timeout: float | None) -> RegistrationHold:
-        hold = RegistrationHold(self._client, self._key, self._value, self._ttl)
+    def _register(self, client: Store, timeout: float | None) -> RegistrationHold:
+        hold = RegistrationHold(client, self._key, self._value, self._ttl)
         try:
             hold._begin(timeout)
         except INTERRUPTS:
@@ -133,13 +136,13 @@ class Registration:
             raise
         return hold
 
-    def _keep(self, stopping: Flag) -> None:
+    def _keep(self, keeper: Keeper[Store], stopping: Flag) -> None:
         while (old := self._hold) is not None and not stopping.is_set():
             old.lost.wait()
             if stopping.is_set():
                 return
             try:
-                new = self._register(attempt_seconds(self._ttl))
+                new = self._register(keeper.client, attempt_seconds(self._ttl))
             except EtcdError as error:
                 logger().warning("%r is not registered, trying again: %s", self._key, error)
                 stopping.wait_for(RETRY_SECONDS)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -13,13 +14,13 @@ from contextvars import ContextVar
 from math import inf
 from time import monotonic
 from time import sleep as sleep
-from typing import Annotated, BinaryIO, Final, TypeVar
+from typing import Annotated, BinaryIO, Final, Protocol, TypeVar
 from weakref import WeakValueDictionary
 
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.timeouts import WAIT_SECONDS_MAX
 from etcdkit.client.options import Options
-from etcdkit.client.reentry import RPC_PACKAGE, SYNC_PACKAGE, count_entries
+from etcdkit.client.reentry import count_entries
 from etcdkit.client.rpc.client import Login, RpcClient
 from etcdkit.client.rpc.own_watch import OwnWatcher
 from etcdkit.pb import rpc_pb2 as rpc
@@ -37,11 +38,17 @@ Outcome = Annotated[Value, "never awaitable"]
 _CALLER: ContextVar[tuple[threading.Thread, object]] = ContextVar("caller")
 
 
+class _Lifecycle(Protocol):
+    closings: int
+
+
 class _Clients:
     """The clients of one thread. Their connections are closed when the thread ends."""
 
-    def __init__(self) -> None:
+    def __init__(self, lifecycle: _Lifecycle) -> None:
+        self._lifecycle = lifecycle
         self.pid = os.getpid()
+        self.closings = lifecycle.closings  # they serve the calls that begin at this count
         # And by the number of interrupted calls: a signal handler must not use their connections.
         self.by_endpoints: dict[tuple[tuple[str, ...], int], RpcClient] = {}
         self.is_over = False  # another thread or a signal handler has closed them
@@ -51,9 +58,10 @@ class _Clients:
         """Close the connections, from any thread. A forked process leaves those of its parent alone."""
         if self.pid != os.getpid():
             return
-        is_in_call = count_entries(RPC_PACKAGE) > 0 or count_entries(SYNC_PACKAGE) > 1
-        if self._thread == threading.get_ident() and not is_in_call:
-            self._close_all()
+        if self._thread == threading.get_ident() and not count_entries():
+            if not sys.is_finalizing():  # a release may follow, and could not connect again; `__del__` closes them
+                self._close_all()
+            self.closings = self._lifecycle.closings  # they stay in use: the program may have saved `client.rpc`
             return
         self.is_over = True
         for client in list(self.by_endpoints.values()):
@@ -68,24 +76,30 @@ class _Clients:
             client.close()
 
 
+class _Watcher(OwnWatcher):
+    closings: int  # when it began
+
+
 class Connections:
     """The connections of one client: each thread and each watch has its own, and a forked process makes new ones."""
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: Options, lifecycle: _Lifecycle) -> None:
+        self._lifecycle = lifecycle
         self._options = options
         self.login: Login | None = None  # for all of them
         self._local = threading.local()
         # By their identities. Other than a set, it can be listed while threads add to it.
-        self._open: WeakValueDictionary[int, _Clients | OwnWatcher] = WeakValueDictionary()
+        self._open: WeakValueDictionary[int, _Clients | _Watcher] = WeakValueDictionary()
 
     def current(self, endpoints: tuple[str, ...] = ()) -> RpcClient:
         """Return the client for this thread, connected with these endpoints or with all."""
         clients: _Clients | None = getattr(self._local, "clients", None)
-        if clients is None or clients.is_over or clients.pid != os.getpid():
-            clients = _Clients()
+        closings = self._lifecycle.closings
+        if clients is None or clients.is_over or clients.closings < closings or clients.pid != os.getpid():
+            clients = _Clients(self._lifecycle)
             self._open[id(clients)] = clients
             self._local.clients = clients
-        key = endpoints, count_entries(RPC_PACKAGE)
+        key = endpoints, count_entries()
         client = clients.by_endpoints.get(key)
         if client is None:
             client = clients.by_endpoints.setdefault(key, self._options.connect(RpcClient, endpoints, self.login))
@@ -95,15 +109,16 @@ class Connections:
 
     def watch(self, request: rpc.WatchCreateRequest) -> OwnWatcher:
         """Return a watch that ends with these connections."""
-        watcher = OwnWatcher(self._options.connect(RpcClient, (), self.login), request)
+        watcher = _Watcher(self._options.connect(RpcClient, (), self.login), request)
+        watcher.closings = self._lifecycle.closings
         self._open[id(watcher)] = watcher
         return watcher
 
     def close(self) -> None:
-        """Close the connections of all threads, and end all watches."""
+        """Close the connections of all threads, and end all watches, except those that have begun since the `close`."""
         for reference in self._open.valuerefs():
             opened = reference()
-            if opened is not None:
+            if opened is not None and opened.closings < self._lifecycle.closings:
                 opened.close()
 
 
@@ -202,7 +217,7 @@ class Background:
         self._stopping.set()
         if wake is not None:
             wake()
-        if self._thread.is_alive() and not self.is_caller:
+        if can_wait() and self._thread.is_alive() and not self.is_caller:
             self._thread.join(seconds)
 
 
@@ -217,6 +232,22 @@ def current_caller() -> object:
         caller = threading.current_thread(), object()
         _CALLER.set(caller)
     return caller
+
+
+def can_wait() -> bool:
+    """Return whether other threads run while the caller waits.
+
+    They do not at the interpreter's exit, or if the caller is the hub of gevent or eventlet, as a signal handler is.
+    """
+    if sys.is_finalizing():
+        return False
+    greenlet = sys.modules.get("greenlet")
+    if greenlet is None or (current := greenlet.getcurrent()).parent is None:
+        return True
+    gevent, eventlet = sys.modules.get("gevent.hub"), sys.modules.get("eventlet.hubs")
+    if gevent is not None and isinstance(current, gevent.Hub):
+        return False
+    return eventlet is None or current is not eventlet.get_hub().greenlet
 
 
 def current_home() -> object:
@@ -239,6 +270,8 @@ def shielded(work: Callable[[], None]) -> None:
 
 def detach(work: Callable[[], None]) -> None:
     """Start clean-up work for which the caller need not wait. It ends with the process."""
+    if sys.is_finalizing():
+        return  # Python 3.11 would wait for ever for the thread to start
     with suppress(RuntimeError):  # the interpreter ends
         threading.Thread(target=work, daemon=True).start()
 

@@ -37,7 +37,7 @@ class Scope:
 
     @property
     def is_closed_anywhere(self) -> bool:
-        return self._lifecycle.closings != self._closings
+        return self.is_closed or self._lifecycle.waits_ended_at > self._closings
 
     @property
     def rpc(self) -> RpcClient:

@@ -4,8 +4,13 @@
 from __future__ import annotations
 
 import threading
+from math import inf
+from time import monotonic
 
+from etcdkit.client.errors import Closed
 from etcdkit.client.sync.runtime import Flag
+from etcdkit.client.sync.scope import Scope
+from etcdkit.client.sync.waiting import LOOK_SECONDS
 
 
 class Turns:
@@ -15,15 +20,24 @@ class Turns:
         self._guard = threading.RLock()  # never held while waiting; reentrant for signal handlers
         self._queue: dict[object, Flag | None] = {}  # the first one has the turn; None: it did not have to wait
 
-    def take(self, seconds: float | None, ticket: object) -> bool:
-        """Wait at most that long for the turn (None: no limit); return whether the caller has it."""
+    def take(self, seconds: float | None, ticket: object, scope: Scope | None = None) -> bool:
+        """Wait at most that long for the turn (None: no limit); return whether the caller has it.
+
+        Raise Closed if the client of `scope` is closed meanwhile.
+        """
         with self._guard:
             own = self._queue[ticket] = Flag() if self._queue else None
             if len(self._queue) == 1:  # a signal handler may have ended the other turn just now
                 return True
         has_turn = False
+        deadline = inf if seconds is None else monotonic() + seconds
         try:
-            has_turn = own is None or own.wait_for(seconds)
+            while own is not None and not own.wait_for(min(deadline - monotonic(), LOOK_SECONDS)):
+                if monotonic() >= deadline:
+                    return False
+                if scope is not None and scope.is_closed_anywhere:
+                    raise Closed
+            has_turn = True
         finally:
             if not has_turn:
                 self.leave(ticket)

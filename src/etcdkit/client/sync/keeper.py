@@ -1,0 +1,44 @@
+# Generated from client/aio/keeper.py by tools/generate_sync_client.py. Do not edit.
+"""Chooses the client that renews, watches and releases something that is held.
+
+That is the program's client, so holding costs no further connection. After a `close` it is the client's spare, which
+the program cannot close. All such work runs in a block of the spare, so its connections end with the last holder.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+from typing import Generic, TypeVar
+
+from etcdkit.client.sync.lifecycle import Lifecycle
+from etcdkit.client.sync.runtime import Background, Flag, Outcome, resolve
+
+AnyClient = TypeVar("AnyClient")
+
+
+class Keeper(Generic[AnyClient]):
+    """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
+
+    def __init__(self, client: AnyClient) -> None:
+        self.lifecycle: Lifecycle = getattr(client, "_lifecycle", None) or Lifecycle()
+        self.spare: AnyClient = getattr(client, "_spare", client)
+        self.block: AbstractContextManager[object] = getattr(client, "_spare", nullcontext())
+        self._client = client
+        self._closings = self.lifecycle.closings
+
+    @property
+    def client(self) -> AnyClient:
+        """The client for the next request. Use it only in `block`."""
+        # At the interpreter's exit, the spare cannot import what its first connection needs.
+        return self._client if self.lifecycle.closings == self._closings or sys.is_finalizing() else self.spare
+
+    def background(self, work: Callable[[Flag], Outcome[object]], name: str) -> Background:
+        """Return background work that runs in `block`."""
+
+        def run(stopping: Flag) -> None:
+            with self.block:
+                resolve(work(stopping))
+
+        return Background(run, name)
