@@ -72,6 +72,7 @@ async def test_a_block_inside_an_update_does_not_end_it(client):
             return str(await client.count("absent/"))
 
     sockets = open_sockets()
+    await done(client.update("without outer block", change_async if isinstance(client, AsyncClient) else change))
     async with block(client):
         written = await done(client.update("nested", change_async if isinstance(client, AsyncClient) else change))
         assert (await done(client.get("nested"))) == written
