@@ -33,7 +33,7 @@ def check_serves(cluster, member):
 
 
 def shows_all_in_dashboard(cluster, member):
-    request = Request(f"{member.client_url}/dashboard/api/cluster", b"{}", {"X-Etcd-Dashboard": "1"})
+    request = Request(f"{member.client_url}/dashboard/api/overview", b"{}", {"X-Etcd-Dashboard": "1"})
     with urlopen(request, timeout=PATIENCE_SECONDS, context=cluster.tls.context()) as response:
         return [each["error"] for each in json.load(response)["members"]] == ["", "", ""]
 
