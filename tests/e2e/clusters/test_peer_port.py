@@ -149,3 +149,16 @@ def test_only_the_certificate_of_a_member_replaces_the_token(tmp_path, peers, na
     """412: the change was proposed, but the leader is no learner."""
     with started(tmp_path, peers, ours_binary("etcd")) as site:
         assert site.post(site.leader.peer_url, f"/members/promote/{site.leader_id}", name, {})[0] == status
+
+
+def test_the_jwt_of_an_old_password_promotes_no_member(tmp_path):
+    (tmp_path / "secret").write_text("s" * 32)
+    flag = f"--auth-token=jwt,sign-method=HS256,priv-key={tmp_path}/secret,ttl=1h"
+    with started(tmp_path, "auto", ours_binary("etcd"), flag) as site:
+        request = site.leader.peer_url, f"/members/promote/{site.leader_id}", "", {"Authorization": site.token(b"root")}
+        assert site.post(*request)[0] == 412
+
+        change = pb.AuthUserChangePasswordRequest(name=b"root", password=b"new")
+        site.call(site.leader.client_url, method.USER_CHANGE_PASSWORD, change)
+
+        assert site.post(*request)[0] == 401
