@@ -7,6 +7,8 @@ ARGS ?=
 SECONDS ?= 30
 DIR ?= .reference/raft-scenarios
 PYTEST = -m pytest --numprocesses=4 --dist=loadfile -rfEs --durations=20
+# The release with which `make compare` compares.
+RELEASE_0_6_0 = 27e0eaac
 # The releases to which a rollback is tested.
 RELEASE_0_5_0 = 92a889b3
 RELEASE_0_4_1 = 1663e98c
@@ -119,7 +121,7 @@ sizes: dev            ## as root: three members under each size of docs/deploy/p
 	ETCDKIT_SIZES=1 .venv/bin/python -m pytest -s -rs tests/soak/test_sizes.py $(ARGS)
 
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
-	.venv/bin/python -m tests.compare --previous=$(or $(PREVIOUS),$(RELEASE_0_5_0)) --candidate=$(CANDIDATE) $(ARGS)
+	.venv/bin/python -m tests.compare --previous=$(or $(PREVIOUS),$(RELEASE_0_6_0)) --candidate=$(CANDIDATE) $(ARGS)
 
 campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
 	@! command -v go >/dev/null || for version in 3.5.36 3.6.17 3.7.4; do tools/build_etcd.sh $$version || exit; done
