@@ -20,6 +20,7 @@ import logging
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from etcdkit.base.errors import EtcdError
@@ -60,6 +61,7 @@ from etcdkit.server.datadir.decide import Plan, refuse_missing_log
 from etcdkit.server.datadir.mismatch import has_stale_tickets
 from etcdkit.server.pauses import Pauses
 from etcdkit.server.server import Server
+from etcdkit.transport.http1.fetch import fetch
 
 if TYPE_CHECKING:
     from etcdkit.embed.tracing import MemberTracing
@@ -202,7 +204,8 @@ class Etcd:
             from etcdkit.embed.auto_join.former_cluster import SecondCluster
 
             raise SecondCluster(tickets.former_cluster)
-        identity = await decide_identity(self.config, self._log, tls.fetch)
+        # With upstream's timeouts, unlike `tls.fetch`: the other founders may not answer yet.
+        identity = await decide_identity(self.config, self._log, partial(fetch, tls=tls.client_of_peers))
         return replace(identity, joined_version=tickets.version, cluster_id=tickets.cluster_id)
 
     def _watch_over_callbacks(self, raft_loop: RaftLoop) -> None:

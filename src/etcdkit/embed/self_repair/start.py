@@ -33,6 +33,8 @@ OpenServer = Callable[[Plan, Identity], Server]
 
 # Clients wait so long for the first comparison of an unconfirmed store. Raft does not wait.
 FIRST_COMPARISON_SECONDS_MAX: Final = 5.0
+# Or so many election timeouts, if that is more: a peer that hangs delays the comparison by one.
+FIRST_COMPARISON_ELECTIONS: Final = 3
 
 
 class SelfRepair:
@@ -169,7 +171,8 @@ class SelfRepair:
             server.tasks.start(confirmation.run())
             repair = self._context.store_repair
             if repair is None or repair.donor is None:  # a donor was compared just now
-                await self._wait_step(server, confirmation.first_result, FIRST_COMPARISON_SECONDS_MAX)
+                seconds = FIRST_COMPARISON_ELECTIONS * server.settings.election_timeout_seconds
+                await self._wait_step(server, confirmation.first_result, max(seconds, FIRST_COMPARISON_SECONDS_MAX))
 
     async def _wait_step(self, server: Server, step: asyncio.Future[None], seconds: float | None) -> None:
         ends: set[asyncio.Future[Any]] = {step, server.fatal}
