@@ -5,9 +5,8 @@
 
 A step takes the first stream of the queue, and others with the same cursor; then the first watcher of the other queue,
 and others whose cursor is in the range of revisions that is read for it. If they need more, they go to the end of their
-queue, so none starves; and since the first one always advances, all of them finish.
-
-A read of the store takes about as many bytes as an outbox does, because what is not sent must be read again.
+queue, so none starves; and since the first one always advances, all of them finish. Every second step begins with the
+watcher that is furthest behind. So it reaches the others, and from then on they share their reads.
 
 A large revision is a job of many steps. Its streams or watchers are in no queue meanwhile.
 
@@ -21,6 +20,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 from etcdkit.base.errors import Compacted
@@ -38,7 +38,7 @@ SYNC_WATCHERS_MAX: Final = 512
 SYNC_REVISIONS_MAX: Final = 1000
 # The most that one step puts into all outboxes together, so that it takes milliseconds.
 STEP_BYTES_MAX: Final = 16 << 20
-# One step reads about this much history for watchers, in whole revisions.
+# One read of history ends here, after a whole revision. With less, watchers at different revisions rarely share a read.
 READ_BYTES_MAX: Final = 4 << 20
 READ_CHANGES_MAX: Final = 1000
 # Changes are delivered in parts of at least this size, even if a stream has thousands of watchers.
@@ -58,6 +58,7 @@ class UnsyncedWatchers:
         self._watchers: deque[Watcher] = deque()  # Invariant: each at most once; some may be GONE.
         # Invariant: the first `unsent_revisions` of them are for new revisions; the others for old ones.
         self._jobs: deque[Iterator[None]] = deque()
+        self._prefers_oldest = False
         self.unsent_revisions = 0
         self.widest = 1  # the largest number of watchers on one stream, now or recently
         self.compacted_count = 0  # watchers canceled by compaction since the last sync_step
@@ -234,8 +235,7 @@ class UnsyncedWatchers:
                 stream.is_queued = True
             self._jobs.append(self._streams_job(batch, cursor))
             return
-        # The last quarter is room for the revision that ends the read.
-        changes, last = self._read(cursor, enough_bytes=3 * self.part_bytes_max // 4, bytes_max=self.part_bytes_max)
+        changes, last = self._read(cursor, self.part_bytes_max)
         self._delivery.deliver(changes, batch)
         for stream in batch:
             stream.cursor = last + 1
@@ -253,22 +253,12 @@ class UnsyncedWatchers:
     # -- watchers
 
     def step_watchers(self) -> None:
-        """Advance watchers. Large values make a read short, so it is repeated while few of them are sent."""
-        count = read_bytes = put_bytes = 0
-        while count < READ_CHANGES_MAX and read_bytes < READ_BYTES_MAX and put_bytes < OUTBOX_BYTES_HIGH:
-            changes, made_bytes = self._advance_watchers()
-            size = sum([len(change.kv_bytes) for change in changes])
-            if size < OUTBOX_BYTES_HIGH // 2:
-                return
-            count += len(changes)
-            read_bytes += size
-            put_bytes += made_bytes
-
-    def _advance_watchers(self) -> tuple[Sequence[Change], int]:
-        """Advance the first watcher of the queue, and others whose cursor is in the revisions that are read for it.
-
-        Return the changes that were read, and the bytes of the responses.
-        """
+        """Advance the first watcher of the queue, and others whose cursor is in the revisions that are read for it."""
+        if self._prefers_oldest and self._watchers:
+            oldest = min(islice(self._watchers, SYNC_WATCHERS_MAX), key=lambda watcher: watcher.cursor)
+            self._watchers.remove(oldest)
+            self._watchers.appendleft(oldest)
+        self._prefers_oldest = not self._prefers_oldest
         members: list[Watcher] = []
         changes: Sequence[Change] = ()
         first = last = 0
@@ -278,11 +268,9 @@ class UnsyncedWatchers:
             if not self._is_ready(watcher):
                 continue
             if not members:
-                first = last = watcher.cursor
+                first = watcher.cursor
                 is_large = self._source.is_large_revision(first)
-                if not is_large:
-                    enough_bytes = OUTBOX_BYTES_HIGH // 2 if watcher.bits & PREV_KV else OUTBOX_BYTES_HIGH
-                    changes, last = self._read(first, enough_bytes=enough_bytes, bytes_max=READ_BYTES_MAX)
+                changes, last = ([], first) if is_large else self._read(first, READ_BYTES_MAX)
             if first <= watcher.cursor <= last:
                 members.append(watcher)
             else:
@@ -292,8 +280,7 @@ class UnsyncedWatchers:
         elif is_large:
             self._jobs.append(self._watchers_job(members, first))
         elif members:
-            return changes, self._move_watchers(members, changes, last)
-        return changes, 0
+            self._move_watchers(members, changes, last)
 
     def _is_ready(self, watcher: Watcher) -> bool:
         """Return whether the watcher can get events now. If not, it is queued again, attached, canceled or dropped."""
@@ -313,7 +300,7 @@ class UnsyncedWatchers:
             return True
         return False
 
-    def _move_watchers(self, members: list[Watcher], changes: Sequence[Change], last: int) -> int:
+    def _move_watchers(self, members: list[Watcher], changes: Sequence[Change], last: int) -> None:
         by_key = SortedKeys(changes)
         made: dict[tuple[bytes, bytes | None, int, int], tuple[list[Unit], int]] = {}
         put_bytes = 0
@@ -338,7 +325,6 @@ class UnsyncedWatchers:
                 self._finish(watcher)
             else:
                 self._watchers.append(watcher)
-        return put_bytes
 
     def _encode(self, events: list[WatchEvent], bits: int, last: int) -> tuple[list[Unit], int]:
         """Return units, and the last revision that they cover: below `last` if previous values fill an outbox."""
@@ -371,14 +357,14 @@ class UnsyncedWatchers:
 
     # -- history
 
-    def _read(self, first: int, *, enough_bytes: int, bytes_max: int) -> tuple[list[Change], int]:
-        """Return changes from `first` on, and the last revision that they cover. `enough_bytes` is for the store."""
+    def _read(self, first: int, bytes_max: int) -> tuple[list[Change], int]:
+        """Return changes from `first` on, and the last revision that they cover."""
         if self._backlog.holds(first):
             last = min(first + SYNC_REVISIONS_MAX - 1, self._delivery.revision)
             changes = self._backlog.read(first, last)
         else:
             end = min(first + SYNC_REVISIONS_MAX, self._delivery.revision + 1)
-            found, next_revision = self._source.changes_between(first, end, READ_CHANGES_MAX, enough_bytes)
+            found, next_revision = self._source.changes_between(first, end, READ_CHANGES_MAX, bytes_max)
             changes, last = list(found), next_revision - 1
         if changes:
             stop = cut_at_revision(changes, 0, bytes_max)
