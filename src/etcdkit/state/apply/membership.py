@@ -20,7 +20,7 @@ from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ConfState, Entry
 from etcdkit.state.members.change import ADDED, PROMOTED, REFUSED, REMOVED, UPDATED, MembershipChange
 from etcdkit.state.members.member import Member, is_promotion
-from etcdkit.state.members.membership import ClusterMembership, Verdict
+from etcdkit.state.members.membership import AdditionVerdict, ClusterMembership
 from etcdkit.state.request import proposal as kinds
 
 # Applies a change to raft, and returns the resulting configuration.
@@ -42,7 +42,7 @@ def apply_change(
     take_into_use: TakeIntoUse,
     *,
     mirror: bool,
-    verdict: Verdict | None = None,
+    verdict: AdditionVerdict | None = None,
 ) -> MembershipChange:
     """Apply `change`, or refuse it; `mirror` as in `ClusterMembership`."""
     member_id = change.node_id

@@ -24,8 +24,8 @@ from etcdkit.base.ids import format_id
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry
 from etcdkit.state.members.member import is_promotion
-from etcdkit.state.members.membership import MEMBERS_PREFIX, PastLearners, Verdict
-from etcdkit.state.members.roster import Role, Roster
+from etcdkit.state.members.membership import MEMBERS_PREFIX, AdditionVerdict, PastLearners
+from etcdkit.state.members.roster import MemberRole, Roster
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.v2store.requests import read_request
 
@@ -38,7 +38,7 @@ class _Request:
 
     term: int
     index: int
-    role: Role
+    role: MemberRole
     is_addition: bool
 
 
@@ -54,24 +54,24 @@ def find_past_learners(
     return {
         (addition.term, addition.index): verdict
         for member_id, requests in by_member.items()
-        if any(request.role is Role.LEARNER for request in requests)
+        if any(request.role is MemberRole.LEARNER for request in requests)
         for addition, verdict in _judge(member_id, requests, roster, entries_after)
     }
 
 
 def _read_request(entry: Entry, change: raft_pb2.ConfChange) -> _Request:
     if change.type == raft_pb2.ConfChangeRemoveNode:
-        role, is_addition = Role.REMOVED, False
+        role, is_addition = MemberRole.REMOVED, False
     elif change.type == raft_pb2.ConfChangeAddLearnerNode:
-        role, is_addition = Role.LEARNER, True
+        role, is_addition = MemberRole.LEARNER, True
     else:
-        role, is_addition = Role.VOTER, not _promotes(change)
+        role, is_addition = MemberRole.VOTER, not _promotes(change)
     return _Request(term=entry.term, index=entry.index, role=role, is_addition=is_addition)
 
 
 def _judge(
     member_id: int, requests: list[_Request], roster: Roster, entries_after: EntriesAfter
-) -> Iterator[tuple[_Request, Verdict]]:
+) -> Iterator[tuple[_Request, AdditionVerdict]]:
     """Yield the verdicts that the evidence allows, for the additions of one ID."""
     additions = [request for request in requests if request.is_addition]
     recorded = [request for request in requests if request.index <= roster.index]
@@ -85,7 +85,7 @@ def _judge(
         fitting = [addition for addition in additions if addition not in recorded]
     for addition in additions:
         if addition not in fitting:
-            yield addition, Verdict.REFUSED if is_listed else Verdict.UNLISTED
+            yield addition, AdditionVerdict.REFUSED if is_listed else AdditionVerdict.UNLISTED
     if not fitting:
         return
     later = entries_after(fitting[0].index)
@@ -93,17 +93,17 @@ def _judge(
         later = takewhile(lambda entry: entry.index < fitting[-1].index, later)
     proof = next((entry for entry in later if _shows_member(entry, member_id)), None)
     if proof is not None:
-        yield [addition for addition in fitting if addition.index < proof.index][-1], Verdict.ACCEPTED
+        yield [addition for addition in fitting if addition.index < proof.index][-1], AdditionVerdict.ACCEPTED
     elif is_listed:
-        yield fitting[-1], Verdict.ACCEPTED
+        yield fitting[-1], AdditionVerdict.ACCEPTED
 
 
-def _role_after(addition: _Request, requests: list[_Request]) -> Role:
+def _role_after(addition: _Request, requests: list[_Request]) -> MemberRole:
     """Return the member's role after these requests, if `addition` was the accepted one."""
     later = {request.role for request in requests if request.index > addition.index and not request.is_addition}
-    if Role.REMOVED in later:
-        return Role.REMOVED
-    return Role.VOTER if Role.VOTER in later else addition.role
+    if MemberRole.REMOVED in later:
+        return MemberRole.REMOVED
+    return MemberRole.VOTER if MemberRole.VOTER in later else addition.role
 
 
 def _promotes(change: raft_pb2.ConfChange) -> bool:

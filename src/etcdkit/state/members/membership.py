@@ -50,7 +50,7 @@ VERSION_PATH = "/0/version"
 LEARNERS_MAX: Final = 1
 
 
-class Verdict(Enum):
+class AdditionVerdict(Enum):
     """What is known about a past request to add a member; see `state.apply.past_learners`."""
 
     ACCEPTED = "accepted"
@@ -59,7 +59,7 @@ class Verdict(Enum):
 
 
 # By the term and the index of the entry: a new leader may put another entry at the same index.
-PastLearners = dict[tuple[int, int], Verdict]
+PastLearners = dict[tuple[int, int], AdditionVerdict]
 
 
 class ClusterMembership:
@@ -145,7 +145,7 @@ class ClusterMembership:
                 "If the other members run, remove this one from the cluster, and add it again without its data"
             )
 
-    def check_change(self, change: raft_pb2.ConfChange, verdict: Verdict | None = None) -> None:
+    def check_change(self, change: raft_pb2.ConfChange, verdict: AdditionVerdict | None = None) -> None:
         """Raise the EtcdError with which all members refuse `change` at this index of the log.
 
         Upstream: RaftCluster.ValidateConfigurationChange.
@@ -157,7 +157,7 @@ class ClusterMembership:
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise InvariantError(f"a configuration change of member {change.node_id:x} is unreadable") from error
 
-    def _check_known(self, change: raft_pb2.ConfChange, verdict: Verdict | None) -> None:
+    def _check_known(self, change: raft_pb2.ConfChange, verdict: AdditionVerdict | None) -> None:
         known = self._members.get(change.node_id)
         kind = change.type
         if kind in (raft_pb2.ConfChangeAddNode, raft_pb2.ConfChangeAddLearnerNode):
@@ -173,22 +173,26 @@ class ClusterMembership:
         if kind == raft_pb2.ConfChangeUpdateNode:
             self._check_urls_are_free(Member.from_json(change.context), but_for=known.id)
 
-    def _check_newcomer(self, known: Member | None, newcomer: Member, verdict: Verdict | None) -> None:
+    def _check_newcomer(self, known: Member | None, newcomer: Member, verdict: AdditionVerdict | None) -> None:
         if known is not None:
             raise MemberExist
         self._check_urls_are_free(newcomer, but_for=None)
         if newcomer.is_learner and not self._admits_learner(verdict):
             raise TooManyLearners
-        if verdict is Verdict.REFUSED:  # a voter whose ID was a learner's, which the replay adds by a later entry
+        if (
+            verdict is AdditionVerdict.REFUSED
+        ):  # a voter whose ID was a learner's, which the replay adds by a later entry
             raise MemberExist
 
-    def _admits_learner(self, verdict: Verdict | None) -> bool:
+    def _admits_learner(self, verdict: AdditionVerdict | None) -> bool:
         learners = sum(member.is_learner for member in self._members.values())
         if verdict is None:
             return learners < self._learners_max
-        if verdict is Verdict.UNLISTED:  # the store of an old etcd may lack members, but it allowed only one learner
+        if (
+            verdict is AdditionVerdict.UNLISTED
+        ):  # the store of an old etcd may lack members, but it allowed only one learner
             return learners < min(self._learners_max, LEARNERS_MAX)
-        return verdict is Verdict.ACCEPTED
+        return verdict is AdditionVerdict.ACCEPTED
 
     def _check_urls_are_free(self, wanted: Member, *, but_for: int | None) -> None:
         others = [member for member in self._members.values() if member.id != but_for]

@@ -10,7 +10,7 @@ from enum import Enum
 from etcdkit.state.members.member import Member
 
 
-class Role(Enum):
+class MemberRole(Enum):
     LEARNER = "learner"
     VOTER = "voter"
     REMOVED = "removed"
@@ -23,12 +23,12 @@ class Roster:
     voter_ids: frozenset[int] = frozenset()  # empty if the roles are unknown
     learner_ids: frozenset[int] = frozenset()
 
-    def find_role(self, member_id: int) -> Role | None:
+    def find_role(self, member_id: int) -> MemberRole | None:
         if member_id not in self.ids or not self.voter_ids:
             return None
         if member_id in self.voter_ids:
-            return Role.VOTER
-        return Role.LEARNER if member_id in self.learner_ids else Role.REMOVED
+            return MemberRole.VOTER
+        return MemberRole.LEARNER if member_id in self.learner_ids else MemberRole.REMOVED
 
 
 def make_roster(index: int, members: Iterable[Member], removed_ids: Iterable[int]) -> Roster:
