@@ -58,12 +58,18 @@ nav:
       - index.md
       - Overview: repository/README.md
       - start/getting-started.md
+      - start/tutorial.md
       - start/secure-cluster.md
       - start/limits.md
       - start/compatibility.md
       - start/benchmarks.md
+  - Concepts:
+      - concepts/how-it-works.md
+      - concepts/guarantees.md
+      - concepts/how-it-is-tested.md
   - Develop:
       - develop/python.md
+      - develop/client-failures.md
       - develop/from-python-etcd3.md
       - develop/testing.md
       - develop/embedding.md
@@ -84,8 +90,12 @@ nav:
       - Units, alerts, container: repository/contrib/README.md
   - Operate:
       - operate/cluster.md
+      - operate/maintenance.md
+      - operate/memory.md
       - operate/failover.md
       - operate/upgrading.md
+      - operate/older-releases.md
+      - operate/etcd-version.md
       - operate/backup.md
       - operate/self-repair.md
       - operate/recovery.md
@@ -98,12 +108,17 @@ nav:
       - reference/metrics.md
       - reference/cli.md
       - reference/data-directory.md
+      - reference/connection-limits.md
+      - reference/dashboard-api.md
       - Python: reference/python.md
       - Changelog: repository/CHANGELOG.md
   - Internals:
       - internals/architecture.md
       - internals/design.md
+      - internals/memory.md
       - internals/simulator.md
       - internals/dependencies.md
       - Contributing: repository/CONTRIBUTING.md
+      - Tests: repository/tests/README.md
+      - internals/releasing.md
       - Security policy: repository/SECURITY.md

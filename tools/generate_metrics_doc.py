@@ -49,7 +49,7 @@ NOT_HERE: Final[tuple[NotHere, ...]] = (
     NotHere("etcd_http_*, etcd_proxy_*", False, "requests of the v2 API are not counted; the v2 proxy has its own `etcd_proxy_*`"),
     NotHere("etcd_debugging_disk_backend_commit_{rebalance,spill,write}_duration_seconds", True, "specific to bbolt; use `etcd_disk_backend_commit_duration_seconds`"),
     NotHere("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", True, "the index and the database are compacted together; use `..._db_compaction_pause_duration_milliseconds`"),
-    NotHere("etcd_debugging_mvcc_pending_events_total", True, "events are not queued: slow watchers reread them from the store; use `etcd_debugging_mvcc_slow_watcher_total`"),
+    NotHere("etcd_debugging_mvcc_pending_events_total", True, "slow watchers share one backlog of recent events, and reread older ones from the store; use `etcd_debugging_mvcc_slow_watcher_total`"),
     NotHere("etcd_debugging_server_watch_send_loop_{control_stream,progress}_duration_seconds", True, "watch streams have no send loop; these responses are written together with events"),
     NotHere("etcd_grpc_proxy_*", True, "specific to the gRPC proxy"),
     NotHere("etcd_mvcc_db_open_read_transactions", True, "no client keeps a read transaction of the store open"),

@@ -15,6 +15,8 @@ SHOWN: Final = {"text", "ini", "json", "yaml", "promql"}
 # Which test runs the blocks of a language in a page, or in one of its chapters.
 ELSEWHERE: Final = {
     "console docs/start/getting-started.md": "e2e/manual/test_readme.py",
+    "console docs/start/tutorial.md": "e2e/manual/test_readme.py",
+    "python docs/start/tutorial.md": "e2e/manual/test_readme.py",
     "console docs/operate/cluster.md": "e2e/manual/test_readme.py",
     "console docs/deploy/authentication.md": "e2e/manual/test_operate_pages.py",
     "console docs/start/compatibility.md": "e2e/manual/test_operate_pages.py",
@@ -26,6 +28,7 @@ ELSEWHERE: Final = {
     "sh docs/deploy/discovery.md": "compat/discovery/test_discovery_service_real.py",
     "sh docs/deploy/statefulset.md": "deploy/test_statefulset.py",
     "sh docs/deploy/systemd.md": "deploy/test_systemd.py",
+    "sh docs/operate/older-releases.md: From 0.5": "deploy/test_systemd.py",
     "sh docs/operate/backup.md: Off-site backups": "deploy/test_offsite.py",
 }
 # Blocks that no test runs as they stand, by their beginning, and why.
@@ -54,7 +57,7 @@ class Block:
 
 
 def read_blocks() -> Iterator[Block]:
-    for pattern in ("*.md", "docs/**/*.md", "examples/**/*.md", "contrib/**/*.md"):
+    for pattern in ("*.md", "docs/**/*.md", "examples/**/*.md", "contrib/**/*.md", "tests/README.md"):
         for path in sorted(REPOSITORY.glob(pattern)):
             page, chapter = str(path.relative_to(REPOSITORY)), ""
             for found in re.finditer(r"^## (.*)$|^ *```(.*)\n((?s:.*?))^ *```$", path.read_text(), re.MULTILINE):

@@ -1,4 +1,4 @@
-"""The Makefile: `make` alone lists the targets, and git's hooks run what `make check` runs."""
+"""The Makefile: its help lists the targets, and git's hooks run what `make check` runs."""
 
 from __future__ import annotations
 
@@ -19,21 +19,26 @@ def make(*words: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-def test_make_alone_says_what_each_target_does() -> None:
+def test_the_full_help_says_what_each_target_does() -> None:
     phony = re.search(r"^\.PHONY: (.*)$", (REPOSITORY / "Makefile").read_text(), re.MULTILINE)
     assert phony
 
-    told = [re.fullmatch(r"make ([\w-]+) +\S.*", line) for line in make() if line.startswith("make")]
+    told = [re.fullmatch(r"make ([\w-]+) +\S.*", line) for line in make("help-all") if line.startswith("make")]
 
     # `setup` is a part of `run`.
-    assert [line and line[1] for line in told] == [name for name in phony[1].split() if name not in ("help", "setup")]
-    first_group = "\n".join(make()).strip().partition("\n\n")[0]
-    assert re.findall(r"^make (\S+)", first_group, re.MULTILINE) == ["run", "build", "unit", "test", "check"]
+    unlisted = ("help", "help-all", "setup")
+    assert [line and line[1] for line in told] == [name for name in phony[1].split() if name not in unlisted]
+
+
+def test_make_alone_lists_the_everyday_targets():
+    groups = [re.findall(r"^make (\S+)", group, re.MULTILINE) for group in "\n".join(make()).split("\n\n")]
+    assert groups == [["run", "build", "unit", "test", "check"], ["dev", "format", "coverage"], ["help-all"]]
 
 
 def test_pages_name_targets_that_exist() -> None:
-    targets = {line.split()[1] for line in make() if line.startswith("make")}
-    pages = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *REPOSITORY.glob("docs/**/*.md")]
+    targets = {line.split()[1] for line in make("help", "help-all") if line.startswith("make")}
+    pages = [REPOSITORY / name for name in ("README.md", "CONTRIBUTING.md", "tests/README.md")]
+    pages += REPOSITORY.glob("docs/**/*.md")
     named = {name for page in pages for name in re.findall(r"(?:`|\$ |=\d )make ([\w-]+)", page.read_text())}
     assert named and named <= targets
 

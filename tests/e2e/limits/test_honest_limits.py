@@ -1,4 +1,4 @@
-"""The heaviest honest use of each limit in docs/deploy/security.md, in the order of its table, by real clients."""
+"""The heaviest honest use of each limit in docs/reference/connection-limits.md, in its order, by real clients."""
 
 from __future__ import annotations
 

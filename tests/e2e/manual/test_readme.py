@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from tests.e2e.console import read_dialogue, type_commands
 from tests.ours import ours_binary
 from tests.reference import REPOSITORY, clean_environment, reference_binary, start_reference_etcd
 
+TUTORIAL = "docs/start/tutorial.md"
 DEFAULT_ENDPOINT = "127.0.0.1:2379"
 ENDS_WITH_A_DURATION = re.compile(r"took = .*$", re.MULTILINE)
 
@@ -66,16 +68,20 @@ hello, you two
 
 @pytest.mark.parametrize("etcdctl", [reference_binary("etcdctl"), ours_binary("etcdctl")], ids=["real", "ours"])
 @pytest.mark.needs("namespaces")
-def test_the_cluster_page_works_literally(tmp_path: Path, etcdctl: Path) -> None:
-    dialogue = [turn for block in (*_blocks("docs/operate/cluster.md"), RESTORE) for turn in read_dialogue(block)]
-    assert dialogue
+def test_the_tutorial_and_the_cluster_page_work_literally(tmp_path: Path, etcdctl: Path) -> None:
+    blocks = (*_blocks(TUTORIAL), *_blocks("docs/operate/cluster.md"), RESTORE)
+    dialogue = [turn for block in blocks for turn in read_dialogue(block)]
+    for program in (REPOSITORY / TUTORIAL).read_text().split("```python\n")[1:]:
+        name, _, code = program.partition("```")[0].removeprefix("# ").partition("\n")
+        assert any(f"python {name}" in command for command, _ in dialogue), f"no command runs {name}"
+        (tmp_path / name).write_text(code)
     programs = tmp_path / "bin"
     programs.mkdir()
     (programs / "etcd").symlink_to(ours_binary("etcd"))
     (programs / "etcdutl").symlink_to(ours_binary("etcdutl"))
     (programs / "etcdctl").symlink_to(etcdctl)
     environment = clean_environment()
-    environment["PATH"] = f"{programs}:{environment['PATH']}"
+    environment["PATH"] = f"{programs}:{Path(sys.executable).parent}:{environment['PATH']}"
     typed = [command for command, _ in dialogue]
     # The fourth member's ports are among those that Linux gives to outgoing connections.
     prelude = "ip link set lo up; echo 42379-42380 > /proc/sys/net/ipv4/ip_local_reserved_ports\n"

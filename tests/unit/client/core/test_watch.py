@@ -120,7 +120,7 @@ def test_where_the_next_stream_begins(since, script, start, delivered):
 @pytest.mark.parametrize(
     ("script", "settings", "due"),
     [
-        ("created 5, silence, silence", {}, 4),  # the time in docs/develop/python.md
+        ("created 5, silence, silence", {}, 4),  # the time in docs/develop/client-failures.md
         ("created 5, silence, silence", {"endpoints": 1}, 2 + 0.5 + 2),
         ("silence, silence", {}, 2 + 4 + 8),
         ("silence, created 5, events 6, lost", {}, 2 + 2),
