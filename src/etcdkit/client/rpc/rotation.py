@@ -27,10 +27,11 @@ class Setback(NamedTuple):
     avoided_until: float = -inf
     silence_seconds: float = 0.0
     cancelled_at: float = -inf
+    avoid_seconds: float = 0.0  # for its silence, from `cancelled_at`
 
     def rank(self, now: float) -> tuple[float, float]:
         """The endpoint with the lowest rank is preferred."""
-        is_silent = self.silence_seconds >= SILENCE_SECONDS_MIN and now < self.cancelled_at + AVOID_SECONDS_FIRST
+        is_silent = now < self.cancelled_at + self.avoid_seconds
         return (self.failed_at if now < self.avoided_until else -inf), (self.silence_seconds if is_silent else 0.0)
 
 
@@ -71,7 +72,10 @@ class Rotation:
     def note_cancelled(self, at: int, began_at: float, now: float) -> None:
         last = self._setbacks.get(at, Setback())
         seconds = last.silence_seconds + now - max(began_at, last.cancelled_at)  # concurrent waits count once
-        self._setbacks[at] = last._replace(silence_seconds=seconds, cancelled_at=now)
+        avoid_seconds = last.avoid_seconds
+        if seconds >= SILENCE_SECONDS_MIN and now >= last.cancelled_at + avoid_seconds:  # it has had a new chance
+            avoid_seconds = min(2 * avoid_seconds or AVOID_SECONDS_FIRST, AVOID_SECONDS_MAX)
+        self._setbacks[at] = last._replace(silence_seconds=seconds, cancelled_at=now, avoid_seconds=avoid_seconds)
         if seconds >= SILENCE_SECONDS_MAX:
             self.note_failure(at, now)
 

@@ -86,3 +86,14 @@ def test_a_long_call_is_no_silence_if_the_member_has_answered_others(monkeypatch
     health.note_success(0)
     health.note_cancelled(0, began_at=0.0)
     assert health.order(0) == [0, 1]
+
+
+def test_a_member_that_stays_silent_is_avoided_twice_as_long_each_time():
+    rotation, tried_at = Rotation(3), []
+    for now in range(210):
+        if rotation.order(0, now)[0] == 0:
+            tried_at.append(now)
+            rotation.note_cancelled(0, now - 0.1, now)
+    assert tried_at == [0, 5, 15, 35, 75, 135, 195]
+    rotation.note_success(0)
+    assert rotation.order(0, 210)[0] == 0
