@@ -286,6 +286,86 @@ async def test_a_call_that_close_ends_is_no_failure_of_its_member(client, server
     assert not client.options.setbacks
 
 
+@pytest.mark.parametrize("client", ["async"], indirect=True)
+@in_loop
+async def test_a_block_in_another_event_loop_leaves_a_holder_on_its_connection(client, monkeypatch):
+    async with client, client.lock("stays", ttl=600):
+        monkeypatch.setattr(client._spare._connections, "current", lambda *_: pytest.fail("it connects again"))
+        await in_thread(within(client))
+
+
+@in_loop
+async def test_a_wait_for_the_same_lock_object_does_not_poll(client, monkeypatch):
+    async with block(client), block(client.lock("idle", ttl=600)) as lock:
+        waits, wait_for = {}, type(lock.lost).wait_for
+
+        def record(flag, seconds):
+            waits[flag] = seconds
+            return wait_for(flag, seconds)
+
+        monkeypatch.setattr(type(lock.lost), "wait_for", record)
+        waiting = beside(client, within(lock))
+        await until(lambda: list(lock._turns._queue.values())[-1] in waits)
+        seconds = waits[list(lock._turns._queue.values())[-1]]
+        await done(client.close())
+        with pytest.raises(Closed):
+            await waiting
+    assert seconds is None and not client._lifecycle.wakers
+
+
+@pytest.mark.parametrize("ending", ["release", "wait", "second registration"])
+@pytest.mark.parametrize("client", ["async"], indirect=True)
+@in_loop
+async def test_a_revocation_that_fails_ends_soon_after_a_close(client, server, monkeypatch, ending):
+    for name in ("lease.END_SECONDS", "hold.GIVE_UP_SECONDS"):
+        monkeypatch.setattr(f"etcdkit.client.aio.{name}", 0.05)
+    tasks = asyncio.all_tasks()
+    held = await enter(client.lock("wait", ttl=600) if ending == "wait" else client.register(ending, "", ttl=600))
+    if ending == "wait":
+        waiting = asyncio.create_task(within(client.lock("wait", ttl=600)))
+        await until_count(client, "wait/", 2)
+    elif ending == "second registration":
+        first = held._hold
+        await client.close()
+        first.lost.set()
+        await until(lambda: held._hold is not first)
+    server.member.pause()
+    try:
+        await leave(held)
+        await client.close()
+        await until(lambda: asyncio.all_tasks() <= tasks)
+    finally:
+        server.member.resume()
+    assert ending != "wait" or isinstance(waiting.exception(), Closed)
+
+
+@in_loop
+async def test_an_earlier_close_does_not_limit_the_retries_of_a_release(client, monkeypatch):
+    def fail_at_first(*arguments):
+        if next(failures, False):
+            return asyncio.sleep(0, False) if isinstance(client, AsyncClient) else False
+        return revoke(*arguments)
+
+    for module in ("aio", "sync"):
+        monkeypatch.setattr(f"etcdkit.client.{module}.lease.RETRY_SECONDS", 0)
+    async with block(client):
+        async with block(client.lease(ttl=600)) as lease:
+            await done(client.put("retried", "", lease=lease))
+            await done(client.close())
+            failures, revoke = iter([True] * 3), lease._revoke
+            lease._revoke = fail_at_first
+        await until_count(client, "retried", 0)
+
+
+@in_loop
+async def test_a_patch_of_close_sees_only_the_programs_client(client, monkeypatch):
+    closed, close = [], type(client).close
+    monkeypatch.setattr(type(client), "close", lambda self: closed.append(self) or close(self))
+    async with block(client):
+        await within(client.lock("patched", ttl=600))
+    assert closed == [client]
+
+
 def test_a_subclass_may_extend_close(server):
     class Counting(Client):
         closes = 0

@@ -110,7 +110,7 @@ class AsyncClient:
         # end
         # sync: self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = AsyncSharedLogin(self._connections, timeout)
-        self._spare = _Spare(options, self._login)
+        self._spare = _Spare(options, self._login, self._lifecycle)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self.cluster = AsyncCluster(self)
         self.maintenance = AsyncMaintenance(self)
@@ -562,7 +562,13 @@ class AsyncClient:
 class _Spare(AsyncClient):
     """An `AsyncStore` with the settings and the login of a client, and its own connections. See `keeper`."""
 
-    def __init__(self, options: Options, login: AsyncSharedLogin) -> None:
+    # Bound now: a program that patches these in the client's class must see only its own blocks.
+    __aenter__ = AsyncClient.__aenter__
+    __aexit__ = AsyncClient.__aexit__
+    close = AsyncClient.close
+
+    def __init__(self, options: Options, login: AsyncSharedLogin, owner_lifecycle: AsyncLifecycle) -> None:
+        self.owner_lifecycle = owner_lifecycle
         self.options = options
         self.space = options.space
         self._lifecycle = AsyncLifecycle()

@@ -122,6 +122,7 @@ class AsyncHold(ABC):
     async def _give_up(self) -> None:
         """End it because its caller will not get it. Idempotent."""
         self._lease._end_seconds = GIVE_UP_SECONDS
+        self._lease._is_given_up = True
         await self._end()
 
     async def _end(self) -> None:

@@ -21,17 +21,17 @@ class AsyncKeeper(Generic[AnyClient]):
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:
-        self.lifecycle: AsyncLifecycle = getattr(client, "_lifecycle", None) or AsyncLifecycle()
         self.spare: AnyClient = getattr(client, "_spare", client)
+        self.lifecycle: AsyncLifecycle = getattr(self.spare, "owner_lifecycle", None) or AsyncLifecycle()
         self.block: AbstractAsyncContextManager[object] = getattr(client, "_spare", nullcontext())
         self._client = client
-        self._closings = self.lifecycle.closings
+        self.closings = self.lifecycle.closings
 
     @property
     def client(self) -> AnyClient:
         """The client for the next request. Use it only in `block`."""
         # At the interpreter's exit, the spare cannot import what its first connection needs.
-        return self._client if self.lifecycle.closings == self._closings or sys.is_finalizing() else self.spare
+        return self.spare if self.lifecycle.is_closed_since(self.closings) and not sys.is_finalizing() else self._client
 
     def background(self, work: Callable[[AsyncFlag], AsyncOutcome[object]], name: str) -> AsyncBackground:
         """Return background work that runs in `block`."""

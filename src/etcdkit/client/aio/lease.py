@@ -50,6 +50,7 @@ class AsyncLease:
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
         self._end_seconds = END_SECONDS
+        self._is_given_up = False  # its waiter has not got what it waited for
         self._renewing: AsyncBackground | None = None
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
         self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
@@ -100,13 +101,15 @@ class AsyncLease:
             return
         async with self._keeper.block:
             lifecycle = self._keeper.lifecycle
+            # A holder has outlived the earlier closes. A waiter gives up because of them.
+            closings = self._keeper.closings if self._is_given_up else lifecycle.closings
             try:
                 lifecycle.note_unsettled(renewing)
                 await renewing.stop(lost.set, STOP_SECONDS)
                 lost.set()
                 deadline = min(lost.expires_at, monotonic() + self._end_seconds)
                 if monotonic() < deadline and not await self._revoke(number, deadline):
-                    detach(partial(self._revoke_later, number, lost.expires_at))
+                    detach(partial(self._revoke_later, number, lost.expires_at, closings))
             finally:
                 lifecycle.unsettled.pop(renewing, None)
 
@@ -121,9 +124,13 @@ class AsyncLease:
                     return not is_transient(error)
         return True
 
-    async def _revoke_later(self, number: int, expires_at: float) -> None:
+    async def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
+        """Retry until the lease expires. A `close` makes the attempt the last: a shutdown may wait for all tasks."""
         async with self._keeper.block:
-            while monotonic() < expires_at and not await self._revoke(number, expires_at):
+            while monotonic() < expires_at:
+                is_done = await self._revoke(number, min(expires_at, monotonic() + END_SECONDS))
+                if is_done or self._keeper.lifecycle.is_closed_since(closings):
+                    return
                 await sleep(RETRY_SECONDS)
 
     async def _renew(self, stopping: AsyncFlag) -> None:

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from google.protobuf.message import Message
 
 from etcdkit.base.errors import CANCELED
-from etcdkit.client.aio.runtime import AsyncOutcome, Value, current_home, resolve
+from etcdkit.client.aio.runtime import AsyncFlag, AsyncOutcome, Value, current_home, resolve
 from etcdkit.client.aio.store import AsyncStore
 from etcdkit.client.core.failure import CLOSED_REASON
-from etcdkit.client.errors import NotSent
+from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.aio import AsyncRpcClient
 from etcdkit.client.rpc.aio_watch import AsyncWatcher
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
@@ -56,6 +56,23 @@ class AsyncScope:
         if self.is_closed:
             watcher.close()
         return watcher
+
+    async def wait_for(self, flag: AsyncFlag, seconds: float | None) -> bool:
+        """As `flag.wait_for`, but a `close` sets the flag, and then this raises Closed."""
+
+        def wake_if_closed() -> None:
+            if self.is_closed_anywhere:
+                flag.set()
+
+        try:
+            self._lifecycle.wakers[flag] = wake_if_closed
+            wake_if_closed()
+            is_set = await flag.wait_for(seconds)
+        finally:
+            self._lifecycle.wakers.pop(flag, None)
+        if self.is_closed_anywhere:
+            raise Closed
+        return is_set
 
     async def _send(self, request: Callable[[], AsyncOutcome[Value]]) -> Value:
         try:

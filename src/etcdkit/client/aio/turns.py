@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import threading
-from math import inf
-from time import monotonic
 
 from etcdkit.client.aio.runtime import AsyncFlag
 from etcdkit.client.aio.scope import AsyncScope
-from etcdkit.client.aio.waiting import LOOK_SECONDS
-from etcdkit.client.errors import Closed
 
 
 class AsyncTurns:
@@ -26,17 +22,11 @@ class AsyncTurns:
         """
         with self._guard:
             own = self._queue[ticket] = AsyncFlag() if self._queue else None
-            if len(self._queue) == 1:  # a signal handler may have ended the other turn just now
+            if own is None or len(self._queue) == 1:  # a signal handler may have ended the other turn just now
                 return True
         has_turn = False
-        deadline = inf if seconds is None else monotonic() + seconds
         try:
-            while own is not None and not await own.wait_for(min(deadline - monotonic(), LOOK_SECONDS)):
-                if monotonic() >= deadline:
-                    return False
-                if scope is not None and scope.is_closed_anywhere:
-                    raise Closed
-            has_turn = True
+            has_turn = await own.wait_for(seconds) if scope is None else await scope.wait_for(own, seconds)
         finally:
             if not has_turn:
                 self.leave(ticket)

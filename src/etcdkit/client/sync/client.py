@@ -108,7 +108,7 @@ class Client:
         self._lifecycle = Lifecycle()
         self._connections = Connections(options, self._lifecycle)
         self._login = self._connections.login = SharedLogin(self._connections, timeout)
-        self._spare = _Spare(options, self._login)
+        self._spare = _Spare(options, self._login, self._lifecycle)
         self._led_queues: deque[bytes] = deque(maxlen=LED_QUEUES_MAX)  # see `jobs`
         self.cluster = Cluster(self)
         self.maintenance = Maintenance(self)
@@ -546,7 +546,13 @@ class Client:
 class _Spare(Client):
     """An `Store` with the settings and the login of a client, and its own connections. See `keeper`."""
 
-    def __init__(self, options: Options, login: SharedLogin) -> None:
+    # Bound now: a program that patches these in the client's class must see only its own blocks.
+    __enter__ = Client.__enter__
+    __exit__ = Client.__exit__
+    close = Client.close
+
+    def __init__(self, options: Options, login: SharedLogin, owner_lifecycle: Lifecycle) -> None:
+        self.owner_lifecycle = owner_lifecycle
         self.options = options
         self.space = options.space
         self._lifecycle = Lifecycle()

@@ -116,6 +116,7 @@ class Hold(ABC):
     def _give_up(self) -> None:
         """End it because its caller will not get it. Idempotent."""
         self._lease._end_seconds = GIVE_UP_SECONDS
+        self._lease._is_given_up = True
         self._end()
 
     def _end(self) -> None:

@@ -22,17 +22,17 @@ class Keeper(Generic[AnyClient]):
     """For one holder, from now on. A thin client has neither a lifecycle nor a spare."""
 
     def __init__(self, client: AnyClient) -> None:
-        self.lifecycle: Lifecycle = getattr(client, "_lifecycle", None) or Lifecycle()
         self.spare: AnyClient = getattr(client, "_spare", client)
+        self.lifecycle: Lifecycle = getattr(self.spare, "owner_lifecycle", None) or Lifecycle()
         self.block: AbstractContextManager[object] = getattr(client, "_spare", nullcontext())
         self._client = client
-        self._closings = self.lifecycle.closings
+        self.closings = self.lifecycle.closings
 
     @property
     def client(self) -> AnyClient:
         """The client for the next request. Use it only in `block`."""
         # At the interpreter's exit, the spare cannot import what its first connection needs.
-        return self._client if self.lifecycle.closings == self._closings or sys.is_finalizing() else self.spare
+        return self.spare if self.lifecycle.is_closed_since(self.closings) and not sys.is_finalizing() else self._client
 
     def background(self, work: Callable[[Flag], Outcome[object]], name: str) -> Background:
         """Return background work that runs in `block`."""

@@ -51,6 +51,7 @@ class Lease:
         self._in_block = threading.Lock()  # never waited for
         self._grant_timeout: float | None = USE_DEFAULT
         self._end_seconds = END_SECONDS
+        self._is_given_up = False  # its waiter has not got what it waited for
         self._renewing: Background | None = None
         self.id = NOT_BEGUN  # the cluster gives it one at the begin of its block
         self.ttl = to_ttl(ttl)  # seconds; the cluster may choose a longer time
@@ -101,13 +102,15 @@ class Lease:
             return
         with self._keeper.block:
             lifecycle = self._keeper.lifecycle
+            # A holder has outlived the earlier closes. A waiter gives up because of them.
+            closings = self._keeper.closings if self._is_given_up else lifecycle.closings
             try:
                 lifecycle.note_unsettled(renewing)
                 renewing.stop(lost.set, STOP_SECONDS)
                 lost.set()
                 deadline = min(lost.expires_at, monotonic() + self._end_seconds)
                 if monotonic() < deadline and not self._revoke(number, deadline):
-                    detach(partial(self._revoke_later, number, lost.expires_at))
+                    detach(partial(self._revoke_later, number, lost.expires_at, closings))
             finally:
                 lifecycle.unsettled.pop(renewing, None)
 
@@ -122,9 +125,13 @@ class Lease:
                     return not is_transient(error)
         return True
 
-    def _revoke_later(self, number: int, expires_at: float) -> None:
+    def _revoke_later(self, number: int, expires_at: float, closings: int) -> None:
+        """Retry until the lease expires. A `close` makes the attempt the last: a shutdown may wait for all tasks."""
         with self._keeper.block:
-            while monotonic() < expires_at and not self._revoke(number, expires_at):
+            while monotonic() < expires_at:
+                is_done = self._revoke(number, min(expires_at, monotonic() + END_SECONDS))
+                if is_done or self._keeper.lifecycle.is_closed_since(closings):
+                    return
                 sleep(RETRY_SECONDS)
 
     def _renew(self, stopping: Flag) -> None:

@@ -16,6 +16,7 @@ There is no mutex: a signal handler, a forked process or the interpreter's exit 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic
 from typing import Final
@@ -40,6 +41,7 @@ class Lifecycle:
         # signal handler can run.
         self.unsettled: dict[object, tuple[object, object, int]] = {}
         self.transactions: dict[object, object] = {}  # the caller of each running `update` or `transact`
+        self.wakers: dict[object, Callable[[], None]] = {}  # for waits that have no connection which `close` could end
 
     def enter_block(self) -> None:
         self._blocks.append(current_home())
@@ -56,18 +58,24 @@ class Lifecycle:
     def note_unsettled(self, ticket: object) -> None:
         self.unsettled[ticket] = current_home(), current_caller(), self.closings
 
+    def is_closed_since(self, closings: int) -> bool:
+        """Return whether the caller's connections were closed after that count. Other event loops have their own."""
+        return self.closed_at.get(hash(current_home()), 0) > closings
+
     def maybe_close(self) -> bool:
         """Separate the earlier calls from the later ones, unless a new block has begun since the last one ended."""
         home = current_home()
         key = hash(home)
         spared = self._blocks if current_caller() in self.leaving else []
-        # No function is called from here on, so Python runs no other thread and no signal handler in between.
+        # No function is called until the counts are set, so Python runs no other thread or signal handler in between.
         if home in spared:
             return False
         self.closings += 1
         self.closed_at[key] = self.closings
         if not spared:
             self.waits_ended_at = self.closings
+        for wake in self.wakers.copy().values():
+            wake()
         return True
 
     def wait_settled(self) -> None:

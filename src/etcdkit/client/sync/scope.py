@@ -9,12 +9,12 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import CANCELED
 from etcdkit.client.core.failure import CLOSED_REASON
-from etcdkit.client.errors import NotSent
+from etcdkit.client.errors import Closed, NotSent
 from etcdkit.client.rpc.client import RpcClient
 from etcdkit.client.rpc.method import USE_DEFAULT, Answer, Method
 from etcdkit.client.rpc.watch import Watcher
 from etcdkit.client.space import Text
-from etcdkit.client.sync.runtime import Outcome, Value, current_home, resolve
+from etcdkit.client.sync.runtime import Flag, Outcome, Value, current_home, resolve
 from etcdkit.client.sync.store import Store
 from etcdkit.pb.rpc_pb2 import WatchCreateRequest
 
@@ -57,6 +57,23 @@ class Scope:
         if self.is_closed:
             watcher.close()
         return watcher
+
+    def wait_for(self, flag: Flag, seconds: float | None) -> bool:
+        """As `flag.wait_for`, but a `close` sets the flag, and then this raises Closed."""
+
+        def wake_if_closed() -> None:
+            if self.is_closed_anywhere:
+                flag.set()
+
+        try:
+            self._lifecycle.wakers[flag] = wake_if_closed
+            wake_if_closed()
+            is_set = flag.wait_for(seconds)
+        finally:
+            self._lifecycle.wakers.pop(flag, None)
+        if self.is_closed_anywhere:
+            raise Closed
+        return is_set
 
     def _send(self, request: Callable[[], Outcome[Value]]) -> Value:
         try:
