@@ -12,7 +12,6 @@ Upstream: etcdserver/api/v2auth.
 
 from __future__ import annotations
 
-import copy
 import logging
 from typing import Final
 
@@ -58,7 +57,8 @@ class AuthStoreV2:
 
     def guarded_by(self, recheck: Recheck) -> AuthStoreV2:
         """Return a view for one request. A change takes several proposals, and each one needs the permission."""
-        view = copy.copy(self)
+        view = AuthStoreV2(self._keys, self._v2store, self._passwords, self._log)
+        view._created = self._created
         view._recheck = recheck
         return view
 
