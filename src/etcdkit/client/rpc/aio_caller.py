@@ -253,7 +253,7 @@ class AsyncCaller:
         if kind is Failure.TIMED_OUT:
             connection.doubt(is_brief=is_brief)
 
-    def note_cancelled(self, connection: AsyncConnection, began_at: float) -> None:
+    def note_cancelled(self, connection: AsyncConnection, began_at: float = -inf) -> None:
         """A caller that always cancels first must not stay on a member that hangs."""
         self.health.note_cancelled(connection.place, began_at)
         connection.doubt(is_cancelled=True)
