@@ -23,9 +23,9 @@ from etcdkit.api.gateway.decode import decode_base64
 from etcdkit.api.gateway.go_json import JsonError
 from etcdkit.api.v2.auth_records import GUEST, ROOT, Role, User
 from etcdkit.api.v2.auth_store import AuthStoreV2
-from etcdkit.api.v2.exchange import UNAUTHORIZED_TEXT, Refusal
+from etcdkit.api.v2.exchange import Refusal
 from etcdkit.api.v2.key_request import PREFIX
-from etcdkit.base.errors import EtcdError
+from etcdkit.api.v2.unauthorized import Unauthorized
 from etcdkit.base.log import log_warn
 from etcdkit.transport.http1.plain import HttpRequest
 
@@ -35,12 +35,6 @@ READ_ONLY_TEXT: Final = (
     "v2 writes are refused, because v3 authentication is on and does not protect the v2 API; "
     "to allow them, start the member with --enable-v2=true"
 )
-
-
-class Unauthorized(EtcdError):
-    """The client gets the status 401."""
-
-    text = UNAUTHORIZED_TEXT
 
 
 class V2Access:

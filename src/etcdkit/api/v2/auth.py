@@ -17,7 +17,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.auth_records import (
     Role,
     User,
@@ -38,6 +38,7 @@ from etcdkit.api.v2.exchange import (
     text_refusal,
 )
 from etcdkit.api.v2.form import FormError, parse_form
+from etcdkit.api.v2.unauthorized import Unauthorized
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.ids import format_id
 from etcdkit.server.membership.newer_members import V2Unsupported

@@ -15,10 +15,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.auth_records import User
 from etcdkit.api.v2.exchange import JSON_FIELD, HttpResponse, method_refusal
 from etcdkit.api.v2.key_request import parse_key_request
+from etcdkit.api.v2.unauthorized import Unauthorized
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.ids import format_id
 from etcdkit.server.requests.recheck import Recheck

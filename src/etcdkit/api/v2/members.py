@@ -17,7 +17,7 @@ from typing import Final
 
 from etcdkit.api.gateway.go_json import JsonError, Number, kind_name, parse_whole
 from etcdkit.api.ops.responses import NOT_FOUND_TEXT
-from etcdkit.api.v2.access import Unauthorized, V2Access
+from etcdkit.api.v2.access import V2Access
 from etcdkit.api.v2.auth_records import User
 from etcdkit.api.v2.exchange import (
     HttpResponse,
@@ -27,6 +27,7 @@ from etcdkit.api.v2.exchange import (
     method_refusal,
     text_refusal,
 )
+from etcdkit.api.v2.unauthorized import Unauthorized
 from etcdkit.base.errors import EtcdError, MemberExist, MemberNotFound, PeerURLExist
 from etcdkit.base.ids import format_id
 from etcdkit.base.urls import read_urls
