@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock, patch
 from etcdkit.base.errors import NotLeader
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.server.membership.peer_requests import PromoterUnknown
+from etcdkit.server.membership.v2_agreement import V2Agreement
 from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.maintenance_rules import Task
 from etcdkit.transport.flow.pool import Account
@@ -125,7 +126,7 @@ async def promotion_at_leader(world):
 @asynccontextmanager
 async def v2_agreement(world):
     waiting = []
-    with patch.object(world.server.v2_keys, "agreement", SimpleNamespace(is_needed=True, compare=waiting.append)):
+    with patch.multiple(V2Agreement, is_needed=True, compare=waiting.append):
         yield
     for resume in waiting:
         resume(None)
@@ -133,9 +134,7 @@ async def v2_agreement(world):
 
 @asynccontextmanager
 async def v2_commit(world):
-    proposals = []
-    service = SimpleNamespace(is_stopped=False, propose_v2=lambda *proposal: proposals.append(proposal))
-    with patch.object(world.server.v2_keys, "_service", service):
-        yield
-    for proposal in proposals:
-        world.server.service.propose_v2(*proposal)
+    keys = world.server.v2_keys
+    keys._results.append((lambda result: None, NotLeader()))  # later results wait for the turn of this one
+    yield
+    keys._respond()
