@@ -1,11 +1,13 @@
 """The rules of closing, from `client/aio/lifecycle.py`. A signal handler can use the client."""
 
 import asyncio
+import gc
 import signal
 import subprocess
 import sys
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -14,6 +16,7 @@ import pytest
 from etcdkit import AsyncClient, Client, Closed, NotSent, Unreachable
 from etcdkit.client.rpc import AsyncRpcClient
 from etcdkit.testing import EtcdServer
+from etcdkit.transport.grpc.blocking import BlockingChannel
 from tests.client_halves import HALVES, beside, block, done, enter, in_loop, in_thread, leave, until_count
 from tests.e2e.client.test_client_endings import open_sockets, within
 from tests.patience import PATIENCE_SECONDS, until
@@ -445,3 +448,17 @@ def test_close_neither_raises_nor_hangs_where_it_cannot_wait(server, place):
     command = [sys.executable, "-Wignore", "-c", WITHOUT_WAITING[place], endpoint]
     result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert (result.returncode, result.stdout.strip(), result.stderr) == (0, "ended", "")
+
+
+def test_a_connection_that_another_thread_has_ended_goes_without_a_warning(server, recwarn):
+    """Its own thread may never use the client again, and the collector frees a cycle in any order."""
+    channel = BlockingChannel(server.endpoint)
+    channel.connect()
+    socket_left = weakref.ref(channel._sock)
+    channel.interrupt()
+
+    del channel
+    gc.collect()
+    gc.collect()
+
+    assert socket_left() is None and not recwarn.list

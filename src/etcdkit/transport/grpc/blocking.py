@@ -23,6 +23,7 @@ from __future__ import annotations
 import _socket
 import socket
 import sys
+import weakref
 from collections import deque
 from collections.abc import Generator, Iterator
 from contextlib import suppress
@@ -320,6 +321,8 @@ class BlockingChannel:
         """End the connection under the thread that uses it, which wakes up and closes it. Any thread may call this."""
         sock = self._interrupted_sock = self._sock
         if sock is not None:
+            if not sys.is_finalizing():  # an idle thread may never close it, which would cause a ResourceWarning
+                weakref.finalize(self, sock.close).atexit = False
             try:
                 # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
                 # and gevent are no sockets of the system, but wrap one.
