@@ -456,6 +456,9 @@ def test_a_connection_that_another_thread_has_ended_goes_without_a_warning(serve
     channel.connect()
     socket_left = weakref.ref(channel._sock)
     channel.interrupt()
+    finalizers = weakref.getweakrefcount(channel)
+    channel.interrupt()  # as each later `close` does
+    assert weakref.getweakrefcount(channel) == finalizers
 
     del channel
     gc.collect()

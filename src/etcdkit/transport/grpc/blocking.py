@@ -319,9 +319,11 @@ class BlockingChannel:
 
     def interrupt(self) -> None:
         """End the connection under the thread that uses it, which wakes up and closes it. Any thread may call this."""
+        earlier = self._interrupted_sock
         sock = self._interrupted_sock = self._sock
         if sock is not None:
-            if not sys.is_finalizing():  # an idle thread may never close it, which would cause a ResourceWarning
+            # An idle thread may never close it, which would cause a ResourceWarning.
+            if sock is not earlier and not sys.is_finalizing():
                 weakref.finalize(self, sock.close).atexit = False
             try:
                 # A TLS socket's own method would also change what the other thread is using. The sockets of eventlet
