@@ -21,7 +21,7 @@ response has a TTL that is shorter by the excess. So it still ends before t0 + t
 
 A recent round is not enough to say that a lease does not exist: a new leader may have granted or extended it since.
 
-Upstream: EtcdServer.ensureLeadership, which asks every time.
+Upstream: EtcdServer.ensureLeadership, which asks only if its raft loop has stalled.
 """
 
 from __future__ import annotations
