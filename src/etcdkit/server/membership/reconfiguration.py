@@ -147,10 +147,10 @@ class Reconfiguration:
             recheck()
             return await self._change(promote_change(member_id))
 
-    async def promote_as_leader(self, member_id: int, check_user: Callable[[], None] | None = None) -> Members:
+    async def promote_as_leader(self, member_id: int, recheck: Recheck = always_permitted) -> Members:
         """Promote a learner to a voter. On other members, raise NotLeader: a request is not forwarded twice.
 
-        `check_user` runs last, so that PromoterUnknown tells a follower that the learner is ready.
+        `recheck` runs last, so that PromoterUnknown tells a follower that the learner is ready.
         """
         await self._check_learner_is_ready(member_id)
         if self._is_strict:
@@ -159,8 +159,7 @@ class Reconfiguration:
                 self._warn_of_quorum("promote", count)
                 self._warn_of_request("promote", {"requested_member_remove_id": format_id(member_id)})
                 raise MemberNotEnoughStarted
-        if check_user is not None:
-            check_user()
+        recheck()
         return await self._change(promote_change(member_id))
 
     # -- checks
