@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 import errno
 from collections.abc import Callable, Coroutine, Generator
+from functools import partial
 from queue import SimpleQueue
-from time import monotonic
-from typing import Final, TypeVar
+from typing import TypeVar
 
+from etcdkit.base.allowance import Allowance, get_allowance
 from etcdkit.base.errors import EtcdError, unexpected
 from etcdkit.base.isolation import is_fatal, report_failure
 from etcdkit.base.tracebacks import without_frames
 
 ResultT = TypeVar("ResultT")
-
-# As long as one connection may use the loop in a turn.
-TURN_SECONDS: Final = 0.002
 
 
 class TaskOwner:
@@ -72,18 +70,59 @@ class TaskOwner:
             report_failure("a request", error)
 
 
-async def run_in_turns(steps: Generator[None, None, ResultT]) -> ResultT:
-    """Run a sliced job, and let other work run every TURN_SECONDS. A short job ends without a pause."""
-    until = monotonic() + TURN_SECONDS
-    while True:
-        try:
+async def run_in_turns(steps: Generator[None, None, ResultT], kind: str = "requests") -> ResultT:
+    """Run a sliced job within the allowance.
+
+    The first slice runs at once, so a small job never waits. If many large jobs can begin in one turn, each must yield
+    before it works.
+    """
+    try:
+        next(steps)
+    except StopIteration as done:
+        result: ResultT = done.value
+        return result
+    return await _queue_slices(steps, kind)
+
+
+def _queue_slices(steps: Generator[None, None, ResultT], kind: str) -> asyncio.Future[ResultT]:
+    loop = asyncio.get_running_loop()
+    allowance = get_allowance(loop)
+    ended: asyncio.Future[ResultT] = loop.create_future()
+    allowance.call_soon(kind, partial(_run_slices, allowance, kind, steps, ended))
+    return ended
+
+
+def _run_slices(
+    allowance: Allowance, kind: str, steps: Generator[None, None, ResultT], ended: asyncio.Future[ResultT]
+) -> None:
+    if ended.cancelled():
+        return
+    try:
+        next(steps)
+        while allowance.has_time():
             next(steps)
-        except StopIteration as done:
-            result: ResultT = done.value
-            return result
-        if monotonic() > until:
-            await asyncio.sleep(0)
-            until = monotonic() + TURN_SECONDS
+    except StopIteration as done:
+        ended.set_result(done.value)
+    except Exception as error:
+        ended.set_exception(error)
+        del ended  # the traceback has this frame: a reference cycle would keep the request in memory
+    else:
+        allowance.call_soon(kind, partial(_run_slices, allowance, kind, steps, ended))
+
+
+async def wait_for_turn(kind: str) -> None:
+    """Wait until the allowance has time for the next slice of a coroutine. One of each kind goes on in a turn."""
+    loop = asyncio.get_running_loop()
+    allowance = get_allowance(loop)
+    woken: asyncio.Future[None] = loop.create_future()
+
+    def wake() -> None:
+        if not woken.cancelled():
+            woken.set_result(None)
+            allowance.end_share()
+
+    allowance.call_soon(kind, wake)
+    await woken
 
 
 def _submit(job: Callable[[], ResultT]) -> asyncio.Future[ResultT]:

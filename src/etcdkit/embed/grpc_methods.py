@@ -32,6 +32,7 @@ from etcdkit.api.v3.maintenance import MaintenanceApi
 from etcdkit.api.v3.range_stream import RangeStreamApi
 from etcdkit.api.v3.top import TopApi
 from etcdkit.api.v3.watch import Scheduler, WatchApi
+from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import UNAVAILABLE, Stopped
 from etcdkit.embed.settings.config import Config
 from etcdkit.embed.traffic import build_traffic
@@ -274,14 +275,14 @@ def _common_name(call: Call) -> bytes | None:
 
 
 class GuardedScheduler:
-    """Timers for parts of the API: an exception in a callback ends the member, and is not only logged."""
+    """Slices and timers of watches: an exception in a callback ends the member, and is not only logged."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, raft_loop: RaftLoop) -> None:
         self._loop = loop
         self._raft_loop = raft_loop
 
-    def call_soon(self, callback: Callable[[], None], /) -> object:
-        return self._loop.call_soon(self._raft_loop.guard, callback)
+    def call_soon(self, callback: Callable[[], None], /) -> None:
+        get_allowance(self._loop).call_soon("watches", partial(self._raft_loop.guard, callback))
 
     def call_later(self, seconds: float, callback: Callable[[], None], /) -> object:
         return self._loop.call_later(seconds, self._raft_loop.guard, callback)

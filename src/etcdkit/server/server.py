@@ -25,6 +25,7 @@ import asyncio
 from collections import deque
 from typing import Final
 
+from etcdkit.base.allowance import get_allowance
 from etcdkit.base.ids import format_id
 from etcdkit.base.invariant import InvariantError, MemberRemoved
 from etcdkit.base.isolation import isolated
@@ -110,6 +111,7 @@ class Server:
         self.member_id, self.cluster_id = recovered.member_id, recovered.cluster_id
         self.recovered, self.backend = recovered, backend
         self.request_ids = RequestIdGenerator(self.member_id, environment.wall_ns() // 10**6)
+        self.allowance = get_allowance(environment.loop, environment.stopwatch)
         self.metrics = MetricsSource()
         self._core_wait = CoreWait(environment.loop.time, environment.waited_for_core)
         self.pauses = Pauses(self.metrics.pause_duration_seconds, self.log, environment.loop.time, self._core_wait)
@@ -193,6 +195,7 @@ class Server:
             backend=self.backend,
             apply_times=self.apply_times,
             stopwatch=self.environment.stopwatch,
+            allowance=self.allowance,
             retries=self.settings.fast_failover,
             log=self.log,
         )

@@ -5,11 +5,10 @@ etcd refuses a whole range if one part of it is not permitted. The ranges that t
 
 from __future__ import annotations
 
-import asyncio
-
 from etcdkit.api.dashboard.access import list_readable_ranges
 from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
+from etcdkit.base.tasks import wait_for_turn
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import ZERO_BYTE, range_request
 from etcdkit.pb import rpc_pb2 as rpc
@@ -50,5 +49,5 @@ class NameReader:
         )
         answer = await self._calls.call(method.KV_RANGE, request)
         # A member answers itself at once: without this, its other clients would wait for the whole listing.
-        await asyncio.sleep(0)
+        await wait_for_turn("dashboard")
         return answer

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import AsyncGenerator
 from functools import partial
@@ -13,6 +12,7 @@ from etcdkit.api.dashboard.calls import ClusterCalls
 from etcdkit.api.dashboard.fields import Fields, encode
 from etcdkit.api.dashboard.streams import json_line
 from etcdkit.base.errors import PERMISSION_DENIED, EtcdError
+from etcdkit.base.tasks import wait_for_turn
 from etcdkit.client.rpc import method
 from etcdkit.client.rpc.request import range_request
 from etcdkit.client.usage.scan import ALL_KEYS, UsageScan, is_filled_by_history
@@ -38,7 +38,7 @@ async def measure_usage(calls: ClusterCalls, fields: Fields) -> AsyncGenerator[b
     due = 0.0
     async for _ in scan.run(ranges):
         # A member answers itself at once: without this, its other clients would wait for the whole scan.
-        await asyncio.sleep(0)
+        await wait_for_turn("dashboard")
         if time.monotonic() >= due:
             due = time.monotonic() + PROGRESS_SECONDS
             yield json_line({"done": scan.done, "keys": scan.total})

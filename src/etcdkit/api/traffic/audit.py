@@ -10,12 +10,14 @@ import asyncio
 import re
 import time
 from collections.abc import Collection
+from functools import partial
 from itertools import islice
 from json.encoder import encode_basestring
 from typing import Final
 
 from etcdkit.api.traffic.audit_file import AuditFile, format_moment
 from etcdkit.api.traffic.visit import DENIED, DONE, LIMITED, UNCERTAIN, Visit
+from etcdkit.base.allowance import get_allowance
 from etcdkit.base.isolation import report_failure
 from etcdkit.base.key_text import key_text
 from etcdkit.state.mvcc.answer import Steps, run_steps
@@ -142,7 +144,7 @@ class AuditLog:
         if next(job, True):
             self._jobs.remove(job)
         else:
-            self._loop.call_soon(self._run_slice, job)
+            get_allowance(self._loop).call_soon("audit", partial(self._run_slice, job))
 
     def _show_sender(self, visit: Visit) -> str:
         sender = self._senders.get(visit.peer)

@@ -26,6 +26,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, Allowance, get_allowance
 from etcdkit.base.errors import Compacted, EtcdError
 from etcdkit.base.invariant import InvariantError
 from etcdkit.base.isolation import report_failure
@@ -57,12 +58,9 @@ from etcdkit.state.request.proposal import Proposal
 # After this time the outbox is sent again. So followers learn this much later of a commit that only clients of the
 # leader wait for. That delays their watch events, but not their linearizable reads, which ask for the index.
 OUTBOX_SECONDS: Final = 0.001
-# The time per turn for filling a backend commit; 10,000 items take about 2 ms in all.
-BACKEND_SECONDS_PER_TURN: Final = 0.001
-# After this time of applying, the remaining entries wait for the next turn.
-APPLY_SECONDS_PER_TURN: Final = 0.005
-# But not this member's proposals up to this size. To receive them took longer than to apply them will, and their
-# responses share writes to sockets: to split them cost a sixth of the throughput.
+# Once apply has used its share of the allowance, the remaining entries wait for the next turn. But not this member's
+# proposals up to this size. To receive them took longer than to apply them will, and their responses share writes to
+# sockets: to split them cost a sixth of the throughput.
 SMALL_PROPOSAL_BYTES: Final = 1024
 # They do wait after a larger response than this, so that the memory budget counts it before many more are built.
 SMALL_ANSWER_BYTES: Final = 4096
@@ -86,12 +84,14 @@ class RaftLoop:
         backend: Commits,
         apply_times: Stopwatch | None = None,
         stopwatch: Callable[[], float] = time.perf_counter,
+        allowance: Allowance | None = None,
         retries: bool = True,
         log: logging.Logger | None = None,
     ) -> None:
         """Without `apply_times`, apply times are not measured."""
         self._loop = loop
         self._stopwatch = stopwatch
+        self._allowance = allowance or get_allowance(loop, stopwatch)
         self._raft = raft
         self._applier = applier
         self._backend = backend
@@ -336,6 +336,7 @@ class RaftLoop:
         self._send_rest_later()
         self._poll_backend()
         ended = self._stopwatch()
+        self._allowance.charge(self._apply_seconds + ended - answered)
         if ended - began > PAUSE_SECONDS:
             waited = self._writes.inline_seconds - waited
             listener.on_pause("sync of the log", waited)
@@ -372,7 +373,7 @@ class RaftLoop:
         backend.poll(now)
         if not backend.has_work():
             return
-        give_back_at = self._stopwatch() + BACKEND_SECONDS_PER_TURN
+        give_back_at = self._stopwatch() + SHARE_SECONDS
         while backend.has_work():
             if self._stopwatch() > give_back_at:
                 self.schedule()
@@ -463,7 +464,7 @@ class RaftLoop:
         apply_entry, append = self._applier.apply_entry, results.append
         times = self._apply_times
         began = ended = first = self._stopwatch()
-        give_back_at = first + APPLY_SECONDS_PER_TURN - self._apply_seconds
+        give_back_at = first + APPLY_SHARE_SECONDS - self._apply_seconds
         if self._unfinished_began >= 0.0:
             began, self._unfinished_began = self._unfinished_began, -1.0
         for entry in apply.entries:

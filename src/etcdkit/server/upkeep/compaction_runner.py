@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from etcdkit.base.allowance import get_allowance
 from etcdkit.base.errors import EtcdError
 from etcdkit.base.log import Duration, log_info, log_warn
 from etcdkit.base.tasks import TaskOwner, run_in_turns
@@ -150,6 +151,7 @@ class CompactionRunner:
             pause = self._pause_seconds * count / self._batch
         is_done = self._store.compact_step(count)
         took = self._loop.time() - began
+        get_allowance(self._loop).charge(took)
         self._pauses.note("compaction", took)
         if not is_done:
             self._metrics.db_compaction_pause_duration_milliseconds.observe(took * 1000)
@@ -175,7 +177,7 @@ class CompactionRunner:
         if not self._backend.are_deletions_committed():
             self._backend.commit_soon()
             await self._wait_committed()
-        await run_in_turns(self._backend.end_deletions())
+        await run_in_turns(self._backend.end_deletions(), "compaction")
 
     def _finish(self, revision: int, took: float) -> None:
         self._metrics.db_compaction_last = self._wall_ns() // 10**9

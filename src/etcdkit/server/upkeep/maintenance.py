@@ -16,6 +16,7 @@ from typing import Final
 
 from etcdkit.base.errors import ABORTED, Corrupt, EtcdError, NoLeader
 from etcdkit.base.log import Duration, log_info, log_warn
+from etcdkit.base.tasks import run_in_turns, wait_for_turn
 from etcdkit.pb import rpc_pb2
 from etcdkit.server.consensus.raft_node import RaftNode
 from etcdkit.server.metrics.source import MetricsSource
@@ -112,7 +113,7 @@ class Maintenance:
             job = self._backend.start_hash()
             try:
                 while not job.step():
-                    await asyncio.sleep(0)
+                    await wait_for_turn("hashes")
             finally:
                 job.close()
         self._metrics.hash_duration_seconds.observe(self._loop.time() - started)
@@ -123,14 +124,9 @@ class Maintenance:
         async with self._run(Task.HASH, "hash"):
             started = self._loop.time()
             with closing(self._store.hash_steps(revision)) as steps:
-                while True:
-                    try:
-                        next(steps)
-                    except StopIteration as done:
-                        self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
-                        result: KvHash = done.value
-                        return result
-                    await asyncio.sleep(0)
+                result = await run_in_turns(steps, "hashes")
+        self._metrics.hash_rev_duration_seconds.observe(self._loop.time() - started)
+        return result
 
     async def defragment(self, recheck: Recheck = always_permitted) -> None:
         """Give free space back to the file system. Other requests are served meanwhile."""
@@ -202,7 +198,7 @@ class Maintenance:
                 remaining -= len(blob)
                 yield rpc_pb2.SnapshotResponse(remaining_bytes=remaining, blob=blob, version=version)
                 if (export.size - remaining) % TURN_BYTES == 0:
-                    await asyncio.sleep(0)
+                    await wait_for_turn("snapshots")
             sha256 = await export.read(SHA256_BYTES)
             yield rpc_pb2.SnapshotResponse(remaining_bytes=0, blob=sha256, version=version)
         took = self._loop.time() - started

@@ -11,7 +11,7 @@ from typing import Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.base.log import log_info, log_warn
-from etcdkit.base.tasks import TaskOwner
+from etcdkit.base.tasks import TaskOwner, wait_for_turn
 from etcdkit.server.environment import Environment
 from etcdkit.server.upkeep.schedule import TaskSchedule
 from etcdkit.storage.backend.bucket_store import ServerBackend
@@ -50,6 +50,7 @@ class Scrub:
                     for size in steps:
                         verified_bytes += size
                         await asyncio.sleep(size / BYTES_PER_SECOND)
+                        await wait_for_turn("hashes")
         except StorageError as error:  # not always damage: clients may have taken all read transactions
             log_warn(self._environment.log, "failed to scrub the store", error=str(error))
             return
