@@ -10,13 +10,14 @@ import re
 import signal
 import subprocess
 import time
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from benchmarks import messages
+from benchmarks.access import OPEN, Access
 from benchmarks.cluster import Cluster, running_cluster, status_of
 from benchmarks.member import REPOSITORY, Contender
 from benchmarks.process import BenchError, end_process, start_process
@@ -24,7 +25,7 @@ from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, askin
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
-from tests.memory_limit import memory_limit
+from tests.memory_limit import MemoryLimit, memory_limit
 
 TOOL: Final = REPOSITORY / ".reference/benchmark/benchmark"
 LIMIT_MIB: Final = 512
@@ -106,12 +107,7 @@ class Storm:
 
     def measure(self, bench: Workbench, contender: Contender) -> dict[str, Sample]:
         check_tool()
-        with bench.fresh_folder() as folder, ExitStack() as running:
-            limits = [running.enter_context(memory_limit(LIMIT_MIB << 20)) for _ in range(3)]
-            launchers = [limit.launcher for limit in limits]
-            cluster = running.enter_context(running_cluster(contender, folder, launchers=launchers))
-            for limit, member in zip(limits, cluster.members, strict=True):
-                limit.follow(member.pid)
+        with bench.fresh_folder() as folder, limited_cluster(contender, folder) as (cluster, limits):
             _fill(cluster, bench.count(KEYS))
             term = status_of(cluster.leader).raftTerm
             samples = self._run(bench, cluster)
@@ -151,6 +147,20 @@ class Storm:
             raise BenchError(f"the tool ended with {tool.returncode}: {output.read_text()[-300:]}")
         failed = None if self.hangs else count_failed(output.read_text(), total)
         return {"time": Sample(value=time.monotonic() - began, failed=failed), **bystander.samples()}
+
+
+@contextmanager
+def limited_cluster(
+    contender: Contender, folder: Path, access: Access = OPEN
+) -> Iterator[tuple[Cluster, list[MemoryLimit]]]:
+    """Yield three members, and the memory limit of each."""
+    with ExitStack() as running:
+        limits = [running.enter_context(memory_limit(LIMIT_MIB << 20)) for _ in range(3)]
+        launchers = [limit.launcher for limit in limits]
+        cluster = running.enter_context(running_cluster(contender, folder, access, launchers=launchers))
+        for limit, member in zip(limits, cluster.members, strict=True):
+            limit.follow(member.pid)
+        yield cluster, limits
 
 
 def check_tool() -> None:

@@ -1,0 +1,29 @@
+"""Builds the Go programs in `clients/`."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from benchmarks.member import CURRENT_ETCD
+from benchmarks.process import BenchError
+
+
+def build_go_client(pattern: str, program: Path) -> Path:
+    """Build it in the module of tools/build_etcd.sh and with its flags, so the libraries come from Go's cache."""
+    if not shutil.which("go") or not CURRENT_ETCD.exists():
+        raise BenchError("these clients need Go: install it, and run `tools/build_etcd.sh 3.7.4`")
+    sources = sorted((Path(__file__).parent / "clients").glob(pattern))
+    built = subprocess.run(
+        ["go", "build", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", program, *sources],
+        cwd=CURRENT_ETCD.parent / "source",
+        env={**os.environ, "CGO_ENABLED": "0"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if built.returncode:
+        raise BenchError(f"{pattern} cannot be built: {built.stderr}")
+    return program

@@ -1,0 +1,1 @@
+"""The table of neighbours against bystanders. benchmarks/README.md describes the method."""
