@@ -43,6 +43,20 @@ def find_memory_limit(process: Path = Path("/proc/self")) -> int | None:
     return min((int(text) for text in limits if text.isdecimal() and int(text) < UNLIMITED_BYTES), default=None)
 
 
+def find_page_cache_bytes(proc: Path = Path("/proc")) -> int:
+    """Estimate how much of its files this process can keep in memory; 0 if that is unknown."""
+    available = _read_size(proc / "meminfo", "MemAvailable")
+    limit = find_memory_limit(proc / "self")
+    if limit is None:
+        return available
+    return min(available, max(0, limit - _read_size(proc / "self/status", "RssAnon")))
+
+
+def _read_size(path: Path, field: str) -> int:
+    found = re.search(rf"^{field}:\s*(\d+) kB", _read(path), re.MULTILINE)
+    return 1024 * int(found[1]) if found else 0
+
+
 def _list_folders(group: str, mounts: str, type_pattern: str) -> list[Path]:
     """Return the folders of a group and of its visible ancestors. A container mounts only a part of the tree."""
     path = PurePosixPath(group)

@@ -34,6 +34,7 @@ NOT_SUPPORTED: Final = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP, errno.ENOT
 # Linux has the same numbers on all processors.
 _F_OFD_SETLK: Final = 37
 _F_SETPIPE_SZ: Final = 1031
+_POSIX_FADV_WILLNEED: Final = 3
 _RUSAGE_THREAD: Final = 1
 _SYNC_FILE_RANGE_WRITE: Final = 2
 _TCP_KEEPIDLE: Final = 4
@@ -72,11 +73,21 @@ def fdatasync(fd: int) -> None:
 
 def prefetch(fd: int, offset: int, size_bytes: int) -> None:
     """Start to read this range into the page cache. The fallback does nothing."""
-    if IS_LINUX and hasattr(os, "posix_fadvise"):
+    if IS_LINUX:
+        advise = getattr(os, "posix_fadvise", None) or _load_posix_fadvise()
         with suppress(OSError, OverflowError):  # only a hint: the read reports what is wrong
             end = offset + size_bytes
             for start in range(offset, end, _PREFETCH_BYTES_MAX):
-                os.posix_fadvise(fd, start, min(end - start, _PREFETCH_BYTES_MAX), os.POSIX_FADV_WILLNEED)
+                advise(fd, start, min(end - start, _PREFETCH_BYTES_MAX), _POSIX_FADV_WILLNEED)
+
+
+@functools.cache
+def _load_posix_fadvise() -> Callable[[int, int, int, int], int]:
+    import ctypes
+
+    function = ctypes.CDLL(None).posix_fadvise
+    function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_int)
+    return function
 
 
 def enlarge_pipe(fd: int, size_bytes: int) -> None:
@@ -196,6 +207,12 @@ def _list_ports_by_lsof(pid: int) -> list[int]:
 def count_major_faults() -> int:
     """Return how often this thread has waited for a page from disk. The fallback counts all threads."""
     return resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF).ru_majflt
+
+
+def count_disk_input() -> int:
+    """Return a number that grows when this thread starts a disk read, or waits for a mapped page."""
+    usage = resource.getrusage(_RUSAGE_THREAD if IS_LINUX else resource.RUSAGE_SELF)
+    return usage.ru_inblock + usage.ru_majflt
 
 
 def count_usable_cores() -> int:

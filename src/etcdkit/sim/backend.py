@@ -162,7 +162,13 @@ class VirtualBackend:
         return [self.get(buckets.KEY, record) for record in records]
 
     def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+        self,
+        bucket: Bucket,
+        start: bytes,
+        end: bytes | None,
+        limit: int = 0,
+        enough_bytes: int = 0,
+        until_disk_read: bool = False,
     ) -> list[Item]:
         table = self.database.tables[bucket]
         found: list[Item] = []
@@ -176,6 +182,10 @@ class VirtualBackend:
 
     def open_view(self) -> VirtualView:
         return VirtualView(self.database.copy_tables())
+
+    @property
+    def disk_reads(self) -> int:
+        return 0
 
     @property
     def consistent_index(self) -> int:

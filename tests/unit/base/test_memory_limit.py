@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit
+from etcdkit.base.memory_limit import default_budget_bytes, find_memory_limit, find_page_cache_bytes
 
 V1, V2 = "cgroup cgroup rw,memory", "cgroup2 cgroup2 rw,memory_recursiveprot"
 NONE = 9223372036854771712
@@ -45,3 +45,15 @@ def test_a_system_without_cgroups_gets_the_fixed_budget(tmp_path):
 @pytest.mark.parametrize(("limit_mib", "budget_mib"), [(32, 16), (64, 16), (512, 128), (8192, 2048)])
 def test_the_budget_follows_the_limit(limit_mib, budget_mib):
     assert default_budget_bytes(limit_mib << 20) == budget_mib << 20
+
+
+@pytest.mark.parametrize(("limit", "expected_kib"), [("max", 900), (2000 << 10, 900), (500 << 10, 400), (1, 0)])
+def test_the_page_cache_gets_what_the_machine_and_the_limit_leave(tmp_path, limit, expected_kib):
+    (tmp_path / "self").mkdir()
+    (tmp_path / "meminfo").write_text("MemTotal:  5000 kB\nMemAvailable:   900 kB\n")
+    (tmp_path / "self/status").write_text("VmRSS:\t 300 kB\nRssAnon:\t 100 kB\n")
+    (tmp_path / "self/cgroup").write_text("0::/\n")
+    (tmp_path / "self/mountinfo").write_text(f"40 36 0:36 / {tmp_path} rw shared:9 - {V2}\n")
+    (tmp_path / "memory.max").write_text(f"{limit}\n")
+
+    assert find_page_cache_bytes(tmp_path) == expected_kib << 10

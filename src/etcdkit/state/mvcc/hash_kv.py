@@ -89,6 +89,7 @@ def _hash_history(keyspace: Keyspace, revision: int, *, compacted: int, live_at:
     value = google_crc32c.value(NAMES[KEY])
     newer_than_compacted = encode_revision(compacted + 1, 0)
     records = size = 0  # of this slice
+    disk_reads = keyspace.backend.disk_reads
     view = keyspace.backend.open_view()
     try:
         for items in view.iterate(KEY, b"", encode_revision(revision + 1, 0), min(slice_records, CHUNK_RECORDS)):
@@ -103,9 +104,10 @@ def _hash_history(keyspace: Keyspace, revision: int, *, compacted: int, live_at:
             data = join_chunk(items)
             value = google_crc32c.extend(value, data)
             size += len(data)
-            if records >= slice_records or size >= SLICE_BYTES:
+            if records >= slice_records or size >= SLICE_BYTES or keyspace.backend.disk_reads != disk_reads:
                 records = size = 0
                 yield
+                disk_reads = keyspace.backend.disk_reads
     finally:
         view.close()
     return int(value)

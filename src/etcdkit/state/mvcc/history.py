@@ -15,12 +15,15 @@ from etcdkit.storage.schema.revisions import encode_revision
 def read_changes(backend: BucketStore, start: int, end: int, limit: int, enough_bytes: int) -> tuple[list[Change], int]:
     """Return at most `limit` changes of [start, end), or one larger revision; and the revision to continue from.
 
-    The read also ends with the revision in which it reaches `enough_bytes`.
+    The read also ends with the revision in which it reaches `enough_bytes`, or goes to the disk.
     """
     if start >= end:
         return [], end
-    items = backend.scan(KEY, encode_revision(max(start, 0), 0), encode_revision(end, 0), limit + 1, enough_bytes)
-    if len(items) <= limit and sum([len(stored) for _, stored in items]) < enough_bytes:
+    disk_reads = backend.disk_reads
+    first = encode_revision(max(start, 0), 0)
+    items = backend.scan(KEY, first, encode_revision(end, 0), limit + 1, enough_bytes, until_disk_read=True)
+    may_be_cut = bool(items) and backend.disk_reads != disk_reads
+    if not may_be_cut and len(items) <= limit and sum([len(stored) for _, stored in items]) < enough_bytes:
         return changes_of(items), end
     # The last revision may be incomplete. Read its rest, or leave it out if it has too many changes.
     last = main_of(items[-1][0])

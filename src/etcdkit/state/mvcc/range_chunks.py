@@ -79,23 +79,26 @@ def _kv_steps(
             if request.keys_only:
                 chunk, taken = yield from _keys_chunk_steps(view, found[at:wanted], revision)
             else:
-                chunk, taken = _read_chunk(view, found[at:wanted], revision)
+                chunk, taken = yield from _chunk_read_steps(view, found[at:wanted], revision)
             at += taken
             sent += taken
     return chunk, sent, False
 
 
-def _read_chunk(view: ReadView, records: list[bytes], revision: int) -> tuple[bytes, int]:
+def _chunk_read_steps(view: ReadView, records: list[bytes], revision: int) -> Steps[tuple[bytes, int]]:
     """Return one chunk of the first of `records`, and how many of them it holds."""
     kvs: list[bytes] = []
     size, group = 0, 1
     while len(kvs) < len(records) and size < CHUNK_BYTES:
+        disk_reads = view.keyspace.backend.disk_reads
         for kv in view.read_some(records[len(kvs) : len(kvs) + group], revision):
             if size >= CHUNK_BYTES:
                 break
             kvs.append(kv)
             size += len(kv)
         group = min(2 * group, GROUP_RECORDS_MAX)
+        if view.keyspace.backend.disk_reads != disk_reads:
+            yield
     return _encode_chunk(kvs)
 
 

@@ -110,10 +110,12 @@ class ReadView:
     def _drop_unneeded(self, query: RangeQuery, keys: list[bytes], revision: int) -> list[bytes]:
         """Drop keys that cannot be in the response, if that is cheaper than to give them to the query."""
         index = self.keyspace.index
+        if not query.keys_only and not query.needs_kvs:
+            return keys
         if 0 < query.fetch_limit < len(keys):  # the walk takes longer steps, because it has met deleted keys
             return index.find_existing(keys, revision, query.fetch_limit - query.seen)
         # These queries look at a deleted key several times. One more pass pays if a quarter of the keys are deleted.
-        if (query.keys_only or query.needs_kvs) and 4 * index.dead.count(keys[0], keys[-1]) > len(keys):
+        if 4 * index.dead.count(keys[0], keys[-1]) > len(keys):
             return index.find_existing(keys, revision, len(keys))
         return keys
 

@@ -98,7 +98,7 @@ class Backend(Layers):
         store = place if isinstance(place, StoreFolder) else StoreFolder(Path(place) / STORE_FILE)
         version: StoreVersion | None = None
         try:
-            version = store.open_current(map_size)
+            version = store.open_current(map_size, is_serving=True)
             return cls(
                 store,
                 version,

@@ -47,10 +47,19 @@ class BucketStore(Protocol):
         """Return the values of the first of `records`: at least one, and as many as one turn may read."""
 
     def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+        self,
+        bucket: Bucket,
+        start: bytes,
+        end: bytes | None,
+        limit: int = 0,
+        enough_bytes: int = 0,
+        until_disk_read: bool = False,
     ) -> list[Item]: ...
 
     def open_view(self) -> View: ...
+
+    @property
+    def disk_reads(self) -> int: ...
 
     @property
     def consistent_index(self) -> int: ...

@@ -30,6 +30,8 @@ SLICE_ITEMS: Final = 512
 SLICE_BYTES: Final = 256 * 1024
 # Records to delete are old: their pages may have to come from the disk, half a millisecond each.
 SLICE_DELETES: Final = 64
+# After a slice that did read from the disk. Later slices double again.
+SLICE_ITEMS_COLD: Final = 8
 
 _BEGINNING: Final = 0
 _FILLING: Final = 1
@@ -66,7 +68,8 @@ class Commit:
         self._tables = tables
         self._appended = appended
         bytes_per_item = buffer_bytes // max(1, buffer_items) + 1
-        self._slice_items = max(1, min(SLICE_DELETES if has_deletes else SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
+        self._items_max = max(1, min(SLICE_DELETES if has_deletes else SLICE_ITEMS, SLICE_BYTES // bytes_per_item))
+        self._slice_items = self._items_max
         self._stage = _BEGINNING
         self._txn: Any = None
         self._writer: BackendWriter | None = None
@@ -126,11 +129,14 @@ class Commit:
             return
         run = self._runs[0]
         items = list(islice(run.items, self._slice_items))
+        disk_reads = self._version.prefetcher.disk_reads
         self._writer.write(run.bucket, items)
         if self.journal is not None:
             self.journal.add(run.bucket, items)
         if len(items) < self._slice_items:
             self._runs.pop(0)
+        is_cold = self._version.prefetcher.disk_reads != disk_reads
+        self._slice_items = min(SLICE_ITEMS_COLD if is_cold else 2 * self._slice_items, self._items_max)
 
     def _commit(self) -> None:
         self._txn.commit()

@@ -13,13 +13,12 @@ When to freeze and commit is decided in `committer`.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
+from time import perf_counter
 from typing import Any, Final, NoReturn
 
 import lmdb
 
-from etcdkit.base import system
 from etcdkit.base.invariant import InvariantError, StorageError
 from etcdkit.storage.backend.appended import AppendedRecords
 from etcdkit.storage.backend.buffer import PoisonedTables, Table, Tables, empty_tables, items_between
@@ -30,6 +29,7 @@ from etcdkit.storage.backend.commit import Commit
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.full_disk import explain_failure
 from etcdkit.storage.backend.jobs.runner import JobError
+from etcdkit.storage.backend.prefetch import Prefetcher
 from etcdkit.storage.backend.reader import CHUNK_ITEMS, BackendReader, Item, iterate_merged
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.backend.view import BackendView
@@ -41,8 +41,8 @@ from etcdkit.storage.schema.buckets import Bucket
 ITEM_BYTES: Final = 64
 # A read of many records copies this much out of LMDB before other requests run: about a millisecond.
 READ_BYTES_MAX: Final = 512 * 1024
-# It ends earlier after this time, if pages had to come from the disk.
-READ_SECONDS_MAX: Final = 0.003
+# It ends earlier if so many records had to come from the disk.
+DISK_READS_MAX: Final = 4
 
 _MISSING: Final[Any] = object()
 _EMPTY: Final = empty_tables()
@@ -138,11 +138,16 @@ class Layers:
 
     def _read_record(self, record: bytes) -> bytes | None:
         """Return a record of the bucket `key` that is in neither buffer."""
+        prefetcher, began = self._prefetcher, perf_counter()
+        if record in prefetcher.large_records:
+            prefetcher.load_large(self._reader.txn, record)
         value: bytes | None = self._get_stored(record, None, self._records_db)
         if value is None and (appended := self._appended.get(record)) is not None:
             return appended
         if self._verifier is not None:
             self._verifier.verify(buckets.KEY, record, value)
+        if prefetcher.has_waited(began):
+            prefetcher.load_around(self._reader.txn, record)
         return value
 
     def get_records(self, records: Sequence[bytes]) -> list[bytes | None]:
@@ -157,7 +162,7 @@ class Layers:
         frozen: Table = self._frozen[buckets.KEY]
         values: list[bytes | None] = []
         size = 0
-        give_back_at, faults = time.perf_counter() + READ_SECONDS_MAX, -1
+        disk_reads_max = self._prefetcher.disk_reads + DISK_READS_MAX
         try:
             for record in records:
                 value: bytes | None
@@ -172,27 +177,32 @@ class Layers:
                     size += len(value)
                     if size >= READ_BYTES_MAX:
                         break
-                if len(values) % 4 == 0 and time.perf_counter() > give_back_at:
-                    known, faults = faults, system.count_major_faults()
-                    if 0 <= known < faults:
-                        break
+                if self._prefetcher.disk_reads >= disk_reads_max:
+                    break
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
         return values
 
     def scan(
-        self, bucket: Bucket, start: bytes, end: bytes | None, limit: int = 0, enough_bytes: int = 0
+        self,
+        bucket: Bucket,
+        start: bytes,
+        end: bytes | None,
+        limit: int = 0,
+        enough_bytes: int = 0,
+        until_disk_read: bool = False,
     ) -> list[Item]:
         """Return the items with start <= key < end (None: to the last), sorted, `limit` at most (0: all).
 
-        The scan also ends with the item at which the values reach `enough_bytes`, unless that is 0.
+        The scan also ends with the item at which the values reach `enough_bytes`, unless that is 0. With
+        `until_disk_read`, it may end after any item once `disk_reads` has grown.
         """
         overlay = items_between(self._frozen[bucket], start, end)
         overlay.update(items_between(self._live[bucket], start, end))
         size = min(limit or CHUNK_ITEMS, CHUNK_ITEMS)
         chunks = iterate_merged(self._reader, overlay, self._appended.parts, bucket, start, end, size)
         try:
-            return collect_items(chunks, limit, enough_bytes)
+            return collect_items(chunks, limit, enough_bytes, self._prefetcher if until_disk_read else None)
         except (lmdb.Error, StorageError) as error:
             self._poison(error)
 
@@ -206,6 +216,11 @@ class Layers:
                 self._poison(error)
             # Too many read transactions are open: the store itself is fine.
             raise JobError(f"view: {error}") from error
+
+    @property
+    def disk_reads(self) -> int:
+        """A number that changes when a read goes to the disk. Sliced work then ends its step."""
+        return self._prefetcher.disk_reads
 
     @property
     def consistent_index(self) -> int:
@@ -325,6 +340,7 @@ class Layers:
 
     def _renew_reader(self) -> None:
         self._reader = BackendReader(self.version)
+        self._prefetcher: Prefetcher = self.version.prefetcher
         self._verifier: Verifier | None = self._reader.verifier
         self._get_stored: Any = self._reader.get_stored
         self._records_db: Any = self._reader.dbs[buckets.KEY]

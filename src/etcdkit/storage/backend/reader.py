@@ -15,7 +15,7 @@ import lmdb
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.buffer import Table, items_between
 from etcdkit.storage.backend.checksums.verifier import RangeVerifier, Verifier
-from etcdkit.storage.backend.chunks import take_chunk
+from etcdkit.storage.backend.chunks import note_large_records, take_chunk
 from etcdkit.storage.backend.damage import LMDB_DAMAGE
 from etcdkit.storage.backend.long_keys import real_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -94,12 +94,12 @@ class BackendReader:
         return [real_item(*item) for chunk in self.iterate_stored(bucket, b"", None, CHUNK_ITEMS) for item in chunk]
 
     def _iterate_forward(self, bucket: Bucket, start: bytes, end: bytes | None, size: int) -> Iterator[list[Item]]:
+        self.version.prefetcher.skip_earlier_reads()
         verifier = None if self.verifier is None else RangeVerifier(self.verifier, bucket, start)
         if verifier is not None and end is not None and verifier.proves_empty(end):
             return  # the next value may be large
         with self.txn.cursor(self.dbs[bucket]) as cursor:
-            items = cursor.iternext(True, True) if cursor.set_range(start) else iter(())
-            while chunk := take_chunk(items, size):
+            for chunk in self._read_chunks(cursor, bucket, start, size):
                 count = len(chunk) if end is None else bisect_left(chunk, (end,))
                 if verifier is not None:
                     verifier.verify(chunk[: count + 1])  # the first record after the range proves where it ends
@@ -110,6 +110,21 @@ class BackendReader:
                 yield chunk
         if verifier is not None:
             verifier.verify_end()
+
+    def _read_chunks(self, cursor: Any, bucket: Bucket, start: bytes, size: int) -> Iterator[list[Item]]:
+        prefetcher, name = self.version.prefetcher, buckets.NAMES[bucket]
+        items = cursor.iternext(True, True) if cursor.set_range(start) else iter(())
+        prefetched = 0  # records from `start` on
+        while True:
+            prefetched = prefetched or prefetcher.prepare_scan(self.txn, name, start)
+            chunk = take_chunk(items, min(size, prefetched or size), prefetcher)
+            if not chunk:
+                return
+            prefetched = max(0, prefetched - len(chunk))
+            if bucket == buckets.KEY:
+                note_large_records(chunk, prefetcher)
+            start = chunk[-1][0] + b"\0"
+            yield chunk
 
 
 def iterate_merged(

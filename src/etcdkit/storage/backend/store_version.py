@@ -40,6 +40,7 @@ from etcdkit.storage.backend.pages.page_check import check_pages
 from etcdkit.storage.backend.pages.page_file import PageFile
 from etcdkit.storage.backend.pages.slack import Slack
 from etcdkit.storage.backend.pages.wholeness import check_whole
+from etcdkit.storage.backend.prefetch import Prefetcher
 from etcdkit.storage.maintenance_rules import check_copy
 from etcdkit.storage.schema import buckets
 from etcdkit.storage.wal.files import make_directory, preallocate, storage_errors
@@ -64,11 +65,15 @@ class StoreVersion:
         readonly: bool = False,
         is_shared: bool = True,
         has_checksums: bool = True,
+        is_serving: bool = False,
     ) -> None:
         """Open `path`. Without `is_shared` no file is changed, not even LMDB's lock: nothing else may have it open.
 
         `map_size` is a wish, see map_size.py. A reader maps only the file. `has_checksums` never comes from
         the file itself: corruption must not turn the verification off.
+
+        A version that `is_serving` clients is mapped for random access (prefetch.py). The others are read as a whole,
+        partly by LMDB itself, so they keep the kernel's read-ahead.
         """
         self.path = path
         self.pins = 0  # Read transactions besides the backend's own; a replaced version is closed when there are none.
@@ -76,6 +81,7 @@ class StoreVersion:
         # The totals that a new transaction may see: those of the last commit, and of the one in flight.
         self.expected_totals: list[bytes] = []
         self.checksums_db: Any = None
+        is_random = is_serving and system.IS_LINUX  # other systems have no `system.prefetch`
         file_format = read_format(path)
         if file_format not in ENGINES:
             raise TooNew(f"{path} has LMDB's file format {file_format}, which this program does not read")
@@ -94,11 +100,13 @@ class StoreVersion:
                 mode=0o600,
                 readonly=readonly,
                 lock=is_shared,
+                readahead=not is_random,
             )
             try:
                 self._open_databases(is_new=not file_bytes, has_checksums=has_checksums)
                 self.pages = PageFile(path)  # later, the path may name another version
                 self.slack = Slack(self.pages)
+                self.prefetcher = Prefetcher(self.pages, is_enabled=is_random)
             except BaseException:
                 self.env.close()
                 raise
@@ -228,23 +236,25 @@ class StoreFolder:
             check_whole(self.path)
             check_pages(self.path)
 
-    def open_current(self, map_size: int) -> StoreVersion:
+    def open_current(self, map_size: int, *, is_serving: bool = False) -> StoreVersion:
         """Open the current version for writing. Make it if there is none, convert it if it has another format."""
         if not self.path.exists():
-            return self._make_current(None, map_size)
+            return self._make_current(None, map_size, is_serving)
         self.check_current()
         if read_format(self.path) != OWN_FORMAT:
             with closing(StoreVersion(self.path, readonly=True, is_shared=False, has_checksums=False)) as old:
-                return self._make_current(old, max(map_size, 2 * self.path.stat().st_size))
-        version = StoreVersion(self.path, map_size=map_size, has_checksums=self.has_checksums)
+                return self._make_current(old, max(map_size, 2 * self.path.stat().st_size), is_serving)
+        version = StoreVersion(self.path, map_size=map_size, has_checksums=self.has_checksums, is_serving=is_serving)
         self._store_id = version.read_note(ID_KEY)
         return version
 
-    def _make_current(self, old: StoreVersion | None, map_size: int) -> StoreVersion:
+    def _make_current(self, old: StoreVersion | None, map_size: int, is_serving: bool) -> StoreVersion:
         """Make a new current version with the items of `old`, which is of an earlier release and has no checksums."""
         if old is not None:
             self._check_room_for_copy(old)
-        version = StoreVersion(self.begin_version(), map_size=map_size, has_checksums=old is None)
+        version = StoreVersion(
+            self.begin_version(), map_size=map_size, has_checksums=old is None, is_serving=is_serving
+        )
         try:
             if old is not None:
                 with old.env.begin() as source, version.env.begin(write=True) as target:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from operator import itemgetter
+from time import perf_counter
 from typing import Any
 
 from etcdkit.storage.backend.checksums.checksum_writer import ChecksumWriter
+from etcdkit.storage.backend.chunks import note_large_records
 from etcdkit.storage.backend.long_keys import stored_item, stored_key
 from etcdkit.storage.backend.store_version import StoreVersion
 from etcdkit.storage.schema import buckets
@@ -27,11 +29,16 @@ class BackendWriter:
         changes = sorted(changes, key=itemgetter(0))
         if self._checksums is not None:
             self._checksums.update(bucket, changes)
-        db = self._version.dbs[bucket]
+        db, prefetcher = self._version.dbs[bucket], self._version.prefetcher
+        if bucket == buckets.KEY:
+            note_large_records(changes, prefetcher)
         items: list[Any] = []
         for change in changes:
             if change[1] is None:
+                began = perf_counter()
                 self._txn.delete(change[0], b"", db)
+                if prefetcher.has_waited(began):  # LMDB reads the first page of a value to free it
+                    prefetcher.load_ahead(self._txn, buckets.NAMES[bucket], change[0])
             else:
                 items.append(change)
         with self._txn.cursor(db) as cursor:

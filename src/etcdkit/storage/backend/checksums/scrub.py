@@ -49,11 +49,12 @@ def _verify_totals(version: StoreVersion, bucket: Bucket) -> Generator[int, None
         try:
             block = verifier.read_block(bucket, b"")
             total.add(block)
-            count = 0
+            count, disk_reads = 0, version.prefetcher.disk_reads
             while block.last is not None:
                 count += 1
-                if count % STEP_BLOCKS == 0:
+                if count % STEP_BLOCKS == 0 or version.prefetcher.disk_reads != disk_reads:
                     yield 0
+                    disk_reads = version.prefetcher.disk_reads
                 block = verifier.read_next_block(block)
                 total.add(block)
             verifier.verify_total(bucket, total)

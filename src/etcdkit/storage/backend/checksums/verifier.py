@@ -11,11 +11,13 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from itertools import islice
-from typing import Any
+from time import perf_counter
+from typing import Any, Final
 
 from etcdkit.base.invariant import StorageError
 from etcdkit.storage.backend.checksums.blocks import (
     CHECKSUM_BYTES,
+    DATABASE,
     TOTALS_KEY,
     Block,
     Total,
@@ -32,6 +34,9 @@ from etcdkit.storage.schema import buckets
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.revisions import decode_revision, is_revision
 
+# Keys that are read before a check whether they came from the disk: two may fill a page.
+CHECK_KEYS: Final = 16
+
 
 class Verifier:
     """The checksums that one transaction sees."""
@@ -39,6 +44,7 @@ class Verifier:
     def __init__(self, version: StoreVersion, txn: Any) -> None:
         self._version = version
         self._txn = txn
+        self._prefetcher = version.prefetcher
         self._blocks: Any = txn.cursor(version.checksums_db)
         self._recent = b""  # the stored block that confirmed the last revision
         stored: bytes = self._blocks.get(TOTALS_KEY, b"")
@@ -89,7 +95,10 @@ class Verifier:
     def read_next_block(self, block: Block) -> Block:
         assert block.last is not None
         first = block.last + b"\x00"
+        began = perf_counter()
         following = self.read_block(block.bucket, first)
+        if self._prefetcher.has_waited(began):
+            self._prefetcher.load_ahead(self._txn, DATABASE, following.key)
         if following.first != first:
             raise self.damaged(block.bucket, f"the checksums near {name_record(block.bucket, first)} are outdated")
         return following
@@ -98,8 +107,13 @@ class Verifier:
         """Return the keys of a block's records. Their values are not read."""
         keys: list[bytes] = []
         with self._txn.cursor(self._version.dbs[block.bucket]) as cursor:
-            if cursor.set_range(block.first):
-                keys = list(islice(cursor.iternext(True, False), block.count))
+            began = perf_counter()
+            stored = cursor.iternext(True, False) if cursor.set_range(block.first) else iter(())
+            for done in range(0, block.count, CHECK_KEYS):
+                keys.extend(islice(stored, min(CHECK_KEYS, block.count - done)))
+                if keys and self._prefetcher.has_waited(began):
+                    self._prefetcher.load_ahead(self._txn, buckets.NAMES[block.bucket], keys[-1])
+                began = perf_counter()
         if checksum_of_keys(keys) != block.keys_checksum:
             near = name_record(block.bucket, block.first)
             raise self.damaged(block.bucket, f"records near {near} are missing, or their keys have changed")

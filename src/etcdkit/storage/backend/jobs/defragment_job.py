@@ -153,9 +153,10 @@ def _open_copy(original: StoreVersion, path: Path, map_size: int) -> StoreVersio
     """Raise StorageError unless the copy has the totals of the original's last commit."""
     try:
         with ExitStack() as on_failure:
-            copy = StoreVersion(path, map_size=map_size, has_checksums=original.has_checksums)
+            copy = StoreVersion(path, map_size=map_size, has_checksums=original.has_checksums, is_serving=True)
             on_failure.callback(copy.close)
             copy.expected_totals = original.expected_totals[:]
+            copy.prefetcher.large_records = dict.fromkeys(original.prefetcher.large_records)
             BackendReader(copy).close()
             on_failure.pop_all()
     except StoreDamaged as error:

@@ -131,7 +131,7 @@ class InstallJob:
         with ExitStack() as on_failure:
             path = self._build()
             on_failure.callback(self._store.remove, path)
-            version = on_failure.enter_context(closing(StoreVersion(path, map_size=self._map_size)))
+            version = on_failure.enter_context(closing(StoreVersion(path, map_size=self._map_size, is_serving=True)))
             with closing(BackendReader(version)) as reader:
                 content = self._read(reader)
                 version.slack.measure(reader.txn)

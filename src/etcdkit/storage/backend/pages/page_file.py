@@ -32,7 +32,7 @@ NO_PAGE: Final = (1 << 64) - 1
 BRANCH: Final = 0x01
 LEAF: Final = 0x02
 OVERFLOW: Final = 0x04
-_BIG_DATA: Final = 0x01
+BIG_DATA: Final = 0x01
 _DATABASE: Final = 0x02
 NODE_BYTES: Final = 8
 _META_BYTES: Final = 152
@@ -166,7 +166,7 @@ def nodes_of(file: PageFile, page: bytes, used: set[int]) -> tuple[list[PageNode
         start, size = offset + NODE_BYTES + key_bytes, low | high << 16
         key = page[offset + NODE_BYTES : start]
         value: bytes | None = page[start : start + size]
-        if flags & _BIG_DATA:
+        if flags & BIG_DATA:
             value = _read_large(file, page[start : start + 8], size, used)
         elif start + size > len(page):
             continue

@@ -1,11 +1,13 @@
-"""The leaves of one LMDB database: which keys share a leaf, and how full the leaves are. LMDB's API tells neither.
+"""The leaves of one LMDB database: where they are, which keys share one, and how full they are. LMDB does not tell.
 
-The answers only pace a compaction and estimate a size. So a corrupt page makes them inexact, but raises no error.
+The answers only guide prefetching, pace a compaction and estimate a size. So a corrupt page makes them inexact, but
+raises no error.
 """
 
 from __future__ import annotations
 
 import random
+import struct
 from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Iterator
 from functools import partial
@@ -13,6 +15,7 @@ from itertools import pairwise
 from typing import Final
 
 from etcdkit.storage.backend.pages.page_file import (
+    BIG_DATA,
     BRANCH,
     HEADER_BYTES,
     LEAF,
@@ -27,6 +30,8 @@ SAMPLE_RECORDS: Final = 16_000
 # Leaves are sampled in runs, because a record can move only to the leaf before its own.
 RUN_LEAVES: Final = 8
 _OFFSET_BYTES: Final = 2  # of each node, in the head of its page
+_FLAGS_AT: Final = 4  # in a node
+_DEPTH_MAX: Final = 32  # LMDB's CURSOR_STACK
 
 
 class Tree:
@@ -34,7 +39,7 @@ class Tree:
 
     def __init__(self, file: PageFile, record: bytes) -> None:
         self._file = file
-        self._depth = _number(record[6:8])
+        self._depth = min(_number(record[6:8]), _DEPTH_MAX)
         self.leaves = _number(record[16:24])
         self._records = _number(record[32:40])
         self._root = _number(record[40:48])
@@ -55,6 +60,44 @@ class Tree:
             end = bisect_left(keys, _key_at(page, offsets[following])) if following < len(offsets) else len(keys)
             yield from self._split(_child_at(page, offsets[following - 1]), depth - 1, keys[start:end])
             start = end
+
+    def iterate_leaves(self, start: bytes) -> Iterator[int]:
+        """Yield the page number of the leaf that `start` belongs to, and of all later ones. No leaf is read."""
+        return self._iterate_leaves(self._root, self._depth, start) if self._depth else iter(())
+
+    def _iterate_leaves(self, number: int, depth: int, start: bytes) -> Iterator[int]:
+        page, offsets = self._read_branch(number) if depth > 1 else (b"", ())
+        if not offsets:
+            yield number
+            return
+        following = bisect_right(offsets, start, 1, key=partial(_key_at, page))
+        for offset in offsets[following - 1 :]:
+            if depth == 2:
+                yield _child_at(page, offset)
+            else:
+                yield from self._iterate_leaves(_child_at(page, offset), depth - 1, start)
+
+    def read_leaf(self, number: int, start: bytes) -> tuple[int, Iterator[tuple[int, range]]]:
+        """Return how many records a leaf has from `start` on, and position and pages of the values outside of it."""
+        page = self._read(number)
+        offsets = node_offsets(page) if kind_of(page) == LEAF else ()
+        if not offsets or max(offsets) + NODE_BYTES > len(page):
+            return 0, iter(())
+        if start:
+            offsets = offsets[bisect_left(offsets, start, key=partial(_key_at, page)) :]
+        values = (
+            (position, _value_pages_at(page, offset))
+            for position, offset in enumerate(offsets)
+            if page[offset + _FLAGS_AT] & BIG_DATA
+        )
+        return len(offsets), values
+
+    def find_pages(self, key: bytes) -> range:
+        """Return the pages that hold the value of a key: its own, or its leaf."""
+        leaf = next(self.iterate_leaves(key), 0)
+        _, values = self.read_leaf(leaf, key)
+        position, pages = next(values, (-1, range(0)))
+        return pages if position == 0 else range(leaf, leaf + 1)
 
     def keep_edges(self) -> None:
         """Copy the pages that lead to the first and the last key: only they change between compactions.
@@ -126,6 +169,13 @@ def _choose_places(stretch: int) -> Iterator[int]:
 def _key_at(page: bytes, offset: int) -> bytes:
     start = offset + NODE_BYTES
     return page[start : start + _number(page[start - 2 : start])]
+
+
+def _value_pages_at(page: bytes, offset: int) -> range:
+    size, _, key_bytes = struct.unpack_from("<IHH", page, offset)
+    pointer = offset + NODE_BYTES + key_bytes
+    first = _number(page[pointer : pointer + 6])
+    return range(first, first + (HEADER_BYTES + size - 1) // len(page) + 1)
 
 
 def _child_at(page: bytes, offset: int) -> int:

@@ -1,0 +1,154 @@
+"""Tells the kernel which pages of a member's store will be read next.
+
+A member maps its store for random access, as bbolt does, so a page fault reads one page. The kernel's read-ahead may
+load megabytes for each value, and evict as much. Where one page is too little, the pages are looked up in the tree:
+
+    a scan that has read from the disk      the next leaves, and their values
+    a look-up that has read from the disk   the pages around it, if the store fits into memory or look-ups go in order
+    a large value                           all its pages, before it is read
+
+These are hints, which never change a result. Readers end their step when `disk_reads` grows. The clock only saves a
+system call: on cached pages, steps have the same size however slow the machine is.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import islice
+from time import perf_counter
+from typing import Any, Final
+
+from etcdkit.base import system
+from etcdkit.base.memory_limit import find_page_cache_bytes
+from etcdkit.storage.backend.pages.page_file import PageFile
+from etcdkit.storage.backend.pages.tree import Tree
+from etcdkit.storage.schema import buckets
+
+# A read that takes less time has not waited for a disk.
+DISK_SECONDS_MIN: Final = 0.000_02
+# Scans load whole windows. Cloud disks limit the number of requests, and neighbouring pages are often needed soon.
+WINDOW_BYTES: Final = 64 * 1024
+# How far a scan prefetches. A sync of the WAL may queue behind it: 8 ms at 125 MB/s.
+AHEAD_WINDOWS: Final = 16
+AHEAD_LEAVES: Final = 128
+# So many of those are searched for values at once. The others arrive meanwhile.
+SEARCHED_LEAVES: Final = 64
+# Scans stop prefetching after so many rounds without a disk read.
+COLD_ROUNDS: Final = 16
+AROUND_BYTES: Final = 512 * 1024
+# Look-ups go in order if one is so close behind one of the last few.
+NEAR_PAGES: Final = 16
+RECENT_LOOK_UPS: Final = 8
+# A smaller value costs at most eight disk reads.
+LARGE_VALUE_BYTES: Final = 32 * 1024
+MEMORY_CHECK_SECONDS: Final = 1.0
+
+_RECORDS: Final = buckets.NAMES[buckets.KEY]
+
+
+class Prefetcher:
+    """Prefetches for one store version. `name` is that of an LMDB database, and `began` is from `perf_counter`."""
+
+    def __init__(self, file: PageFile, *, is_enabled: bool) -> None:
+        self._file = file
+        self.is_enabled = is_enabled
+        self.disk_reads = 0  # How many look-ups and chunks have read from the disk.
+        # LMDB tells the size of a value only after reading it, so scans and commits note the large records here.
+        # The first look-up adds the pages, which never move within a store version.
+        self.large_records: dict[bytes, range | None] = {}
+        self._disk_input = system.count_disk_input()
+        self._cold_rounds = 0
+        self._recent_pages: deque[int] = deque(maxlen=RECENT_LOOK_UPS)
+        self._fits = False
+        self._check_memory_at = 0.0
+
+    def has_waited(self, began: float) -> bool:
+        """Return whether the read that has just ended went to the disk."""
+        return perf_counter() - began > DISK_SECONDS_MIN and self._has_read_disk()
+
+    def skip_earlier_reads(self) -> None:
+        """Do not count what this thread has read so far: the kernel's number includes hints and other files."""
+        self._disk_input = system.count_disk_input()
+
+    def _has_read_disk(self) -> bool:
+        if not self.is_enabled:
+            return False
+        before, self._disk_input = self._disk_input, system.count_disk_input()
+        if before == self._disk_input:
+            return False
+        self.disk_reads += 1
+        self._cold_rounds = COLD_ROUNDS
+        return True
+
+    # -- scans
+
+    def prepare_scan(self, txn: Any, name: bytes, start: bytes) -> int:
+        """Call `load_ahead` if the store is cold; otherwise return 0."""
+        if not self._cold_rounds:
+            return 0
+        self._cold_rounds -= 1
+        count = self.load_ahead(txn, name, start)
+        self._has_read_disk()
+        return count
+
+    def load_ahead(self, txn: Any, name: bytes, start: bytes) -> int:
+        """Prefetch the records from `start` on, and return how many are covered. It waits only for their leaves."""
+        tree = self._open_tree(txn, name)
+        leaves = self._load_leaves(tree, start)
+        windows: set[int] = set()
+        count = 0
+        for leaf in leaves[:SEARCHED_LEAVES]:
+            records, values = tree.read_leaf(leaf, b"" if count else start)
+            for position, pages in values:
+                self._load_windows(pages, windows)
+                if len(windows) >= AHEAD_WINDOWS:
+                    return count + position + 1
+            count += records
+        return count
+
+    def _load_leaves(self, tree: Tree, start: bytes) -> list[int]:
+        leaves: list[int] = []
+        windows: set[int] = set()
+        for leaf in islice(tree.iterate_leaves(start), AHEAD_LEAVES):
+            leaves.append(leaf)
+            self._load_windows(range(leaf, leaf + 1), windows)
+            if len(windows) >= AHEAD_WINDOWS:
+                break
+        return leaves
+
+    def _load_windows(self, pages: range, loaded: set[int]) -> None:
+        size = WINDOW_BYTES // self._file.page_bytes
+        for first in range(pages.start - pages.start % size, pages.stop, size):
+            if first not in loaded:
+                loaded.add(first)
+                self._file.prefetch(first, size)
+
+    # -- look-ups
+
+    def load_large(self, txn: Any, record: bytes) -> None:
+        """Prefetch one of `large_records`."""
+        pages = self.large_records[record]
+        if pages is None:
+            pages = self.large_records[record] = self._open_tree(txn, _RECORDS).find_pages(record)
+        self._file.prefetch(pages.start, len(pages))
+
+    def load_around(self, txn: Any, record: bytes) -> None:
+        """Prefetch the neighbours of a record that came from the disk, if they are likely to be read."""
+        pages = self._open_tree(txn, _RECORDS).find_pages(record)
+        size = AROUND_BYTES // self._file.page_bytes
+        if any(0 <= pages.start - page < NEAR_PAGES for page in self._recent_pages):
+            self._file.prefetch(pages.stop, size)
+        elif self._fits_into_memory():
+            self._file.prefetch(pages.start - pages.start % size, size)
+        self._recent_pages.append(pages.stop)
+        self.skip_earlier_reads()
+
+    def _fits_into_memory(self) -> bool:
+        if perf_counter() >= self._check_memory_at:
+            self._check_memory_at = perf_counter() + MEMORY_CHECK_SECONDS
+            self._fits = self._file.count_pages() * self._file.page_bytes <= find_page_cache_bytes()
+        return self._fits
+
+    def _open_tree(self, txn: Any, name: bytes) -> Tree:
+        """In a write transaction, this is the tree of the last commit."""
+        return Tree(self._file, txn.get(name, b""))

@@ -1,0 +1,172 @@
+"""A store whose file is not in the page cache: what each kind of read takes from the disk, and in which steps."""
+
+import ctypes
+import mmap
+import os
+import random
+import resource
+import shutil
+import time
+from contextlib import closing, contextmanager
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from etcdkit.base import memory_limit, system
+from etcdkit.pb.rpc_pb2 import RangeRequest
+from etcdkit.state.mvcc.answer import run_steps
+from etcdkit.state.mvcc.hash_kv import hash_steps
+from etcdkit.state.mvcc.history import read_changes
+from etcdkit.state.mvcc.range_chunks import chunk_steps
+from etcdkit.state.mvcc.store import Store
+from etcdkit.storage.backend.backend import Backend
+from etcdkit.storage.backend.layers import DISK_READS_MAX
+from etcdkit.storage.schema.buckets import KEY
+from etcdkit.storage.schema.revisions import encode_revision
+
+pytestmark = pytest.mark.skipif(not system.IS_LINUX, reason="only Linux maps the store for random access")
+
+PAGE = mmap.PAGESIZE
+COUNT = 1500  # values of two pages each
+RECORDS = [encode_revision(2 + number, 0) for number in range(COUNT)]
+LARGE = bytes(200 * PAGE)
+
+
+@pytest.fixture(scope="module")
+def filled(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("filled")
+    with closing(Backend.open(folder)) as backend:
+        store = Store(backend)
+        for number in random.Random(1).sample(range(COUNT), COUNT):
+            store.put(b"%04d" % number, bytes(PAGE))
+        store.put(b"large", LARGE)
+        backend.end_batch()
+    return folder
+
+
+@pytest.fixture
+def store(filled, tmp_path, monkeypatch):
+    """Its machine seems to have no memory for the page cache."""
+    monkeypatch.setattr(memory_limit, "find_memory_limit", lambda process: 1)
+    with closing(Backend.open(shutil.copytree(filled, tmp_path / "member"))) as backend:
+        store = Store(backend)
+        store.restore()
+        yield store
+
+
+@contextmanager
+def cold(store):
+    """Evict the store's file. Afterwards, the result has the pages that were read, and the waits for them."""
+    path = store.backend.version.path.resolve()
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        if line.endswith(str(path)):  # the kernel keeps pages that are mapped
+            start, end = (int(address, 16) for address in line.split()[0].split("-"))
+            ctypes.CDLL(None).madvise(ctypes.c_void_p(start), ctypes.c_size_t(end - start), mmap.MADV_DONTNEED)
+    with path.open("rb") as file:
+        os.fsync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    disk, before = SimpleNamespace(), resource.getrusage(resource.RUSAGE_SELF)
+    yield disk
+    after = resource.getrusage(resource.RUSAGE_SELF)
+    disk.pages, disk.waits = (after.ru_inblock - before.ru_inblock) * 512 // PAGE, after.ru_majflt - before.ru_majflt
+    if not disk.pages:
+        pytest.skip("the temporary directory is not on a disk")
+
+
+def defragment(backend):
+    job = backend.start_defragment()
+    while not job.poll():
+        backend.poll(0)
+        time.sleep(0.01)
+
+
+def test_scattered_records_cost_only_their_own_pages(store):
+    records = RECORDS[::-30]
+    with cold(store) as disk:
+        for record in records:
+            assert store.backend.get(KEY, record)
+
+    assert disk.pages < 5 * len(records)
+
+
+def test_a_read_of_many_records_ends_after_a_few_from_the_disk(store):
+    with cold(store):
+        values = store.backend.get_records(RECORDS[::-30])
+
+    assert len(values) == DISK_READS_MAX
+
+
+def test_cached_records_are_read_in_one_step(store):
+    assert len(store.backend.get_records(RECORDS[:6])) == 6
+
+
+def test_a_streamed_range_pauses_inside_a_cold_chunk(store):
+    with cold(store):
+        steps = list(chunk_steps(store, RangeRequest(key=b"0000", range_end=b"0040")))
+
+    assert steps.count(None) >= 4
+
+
+@pytest.mark.parametrize("reason", ["fits into memory", "in order"])
+def test_neighbours_are_prefetched(store, monkeypatch, reason):
+    records = RECORDS
+    if reason == "fits into memory":
+        monkeypatch.undo()
+        records = RECORDS[::-1]
+    with cold(store) as disk:
+        for record in records:
+            assert store.backend.get(KEY, record)
+
+    assert disk.waits < COUNT / 2
+
+
+@pytest.mark.parametrize("after", ["start", "put", "defragmentation"])
+def test_a_large_value_is_not_read_page_by_page(store, after):
+    if after == "put":
+        store.put(b"large", LARGE)
+        store.backend.end_batch()
+        store.backend.flush()
+    elif after == "defragmentation":
+        store.range(RangeRequest(key=b"large"))
+        defragment(store.backend)
+    with cold(store) as disk:
+        assert LARGE in store.range(RangeRequest(key=b"large")).body
+
+    assert disk.waits < 100
+    assert disk.pages < 250
+
+
+@pytest.mark.parametrize("has_fadvise", [True, False])
+def test_a_cold_hash_prefetches_and_has_the_same_result(store, monkeypatch, has_fadvise):
+    expected = run_steps(hash_steps(store._keyspace, 0, 1000))
+    with cold(store) as disk:
+        if not has_fadvise:
+            monkeypatch.delattr(os, "posix_fadvise")
+        assert run_steps(hash_steps(store._keyspace, 0, 1000)) == expected
+
+    assert disk.waits < COUNT / 2
+
+
+def test_cold_history_comes_in_steps_without_a_gap(store):
+    revision, end, counts = 2, 2 + COUNT, []
+    with cold(store):
+        while revision < end:
+            changes, following = read_changes(store.backend, revision, end, COUNT, 1 << 30)
+            assert len(changes) == following - revision
+            revision = following
+            counts.append(len(changes))
+
+    assert max(counts) < COUNT / 4
+
+
+def test_deletions_prefetch_and_forget_large_records(store):
+    backend = store.backend
+    with cold(store) as disk:
+        for record in [*RECORDS, encode_revision(store.current_revision, 0)]:
+            backend.delete(KEY, record)
+        backend.end_batch()
+        backend.flush()
+
+    assert disk.waits < COUNT / 4
+    assert not backend.version.prefetcher.large_records
