@@ -265,14 +265,8 @@ def answer_any_change(self: Reconfiguration, result: MembershipChange) -> None:
 # -- users, compaction
 
 
-def remember_permissions(self: AuthStore) -> None:
+def remember_permissions(self: AuthStore, name: bytes) -> None:
     """The permissions that were worked out before a change stay in use."""
-    grants = dict(self._grants)
-    right_forget(self)
-    self._grants.update(grants)
-
-
-right_forget = AuthStore._forget
 
 
 def compact_everything(self: PeriodicCompactor, now: float) -> int | None:
@@ -332,7 +326,7 @@ SERVER_BUGS: dict[str, Bug] = {
         patch=Patch(Reconfiguration, "on_applied", answer_any_change), script=scripts.learner_joins
     ),
     "permissions are not forgotten after a change": Bug(
-        patch=Patch(AuthStore, "_forget", remember_permissions), world=guarded
+        patch=Patch(AuthStore, "_forget_user", remember_permissions), world=guarded
     ),
     "automatic compaction keeps no history": Bug(
         patch=Patch(PeriodicCompactor, "_find_wanted", compact_everything), script=scripts.steady_writes

@@ -13,12 +13,13 @@ Ranges are checked as the client sent them. Upstream: etcdserver/apply_auth.go.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, Final
 
 from etcdkit.base.errors import PermissionDenied
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.auth.grants import Ranges
 from etcdkit.state.auth.store import AuthStore
+from etcdkit.state.lease.lease import FEW_KEYS, Lease
 from etcdkit.state.lease.lessor import Lessor
 from etcdkit.state.mvcc import txn_plan
 from etcdkit.state.mvcc.answer import Steps, run_steps
@@ -85,34 +86,45 @@ class Permissions:
         """Raise as `check_request` if the caller may not write all keys of a lease. A missing lease has none."""
         auth = self.auth
         if auth.is_enabled and not auth.is_admin(auth_info):
-            self._check_lease_keys(lease_id, auth_info, auth.check_write)
+            lease = self._lessor.find(lease_id)
+            if lease is not None and lease.keys:
+                _check_lease_keys(lease, auth.grants_of(auth_info).writable)
 
     def check_lease_view(self, lease_id: int, auth_info: AuthInfo) -> None:
         """Raise as `check_request` if the caller may not read, and so not see, all keys of a lease (CVE-2023-32082)."""
         auth = self.auth
         if auth.is_enabled and not auth.is_admin(auth_info):
-            self._check_lease_keys(lease_id, auth_info, auth.check_read)
-
-    def _check_lease_keys(
-        self, lease_id: int, auth_info: AuthInfo, check: Callable[[AuthInfo, bytes, bytes], None]
-    ) -> None:
-        """One check suffices if a grant covers all keys. The bounds differ between members, so they never refuse."""
-        lease = self._lessor.find(lease_id)
-        if lease is None or not lease.keys:
-            return
-        try:
-            check(auth_info, lease.key_min, lease.key_max + b"\0")
-        except PermissionDenied:
-            lease.narrow_bounds()  # for the next request
-            for key in lease.keys:
-                check(auth_info, key, b"")
+            lease = self._lessor.find(lease_id)
+            if lease is not None and lease.keys:
+                _check_lease_keys(lease, auth.grants_of(auth_info).readable)
 
     def check_lease_list(self, auth_info: AuthInfo) -> None:
         """Raise as `check_request` if the caller may not read the keys of all leases, and so not list the leases."""
         auth = self.auth
         if auth.is_enabled and not auth.is_admin(auth_info):
-            for _, key in self._lessor.attachments():
-                auth.check_read(auth_info, key, b"")
+            for lease in self._lessor:
+                if lease.keys:
+                    _check_lease_keys(lease, auth.grants_of(auth_info).readable)
+
+
+def _check_lease_keys(lease: Lease, granted: Ranges) -> None:
+    """Raise PermissionDenied unless all keys are granted. It looks at a few keys for each range that has some."""
+    if len(lease.keys) <= FEW_KEYS:
+        for key in lease.keys:
+            if not granted.cover(key, b""):
+                raise PermissionDenied
+        return
+    checked_until = b""
+    while keys := lease.keys_from(checked_until):
+        for key in keys:
+            if key < checked_until:
+                continue
+            if not granted.cover(key, b""):
+                raise PermissionDenied
+            end = granted.end_after(key)
+            if end is None:
+                return
+            checked_until = end
 
 
 _KINDS: Final = {

@@ -56,21 +56,25 @@ class Ranges:
             return False
         return not range_end or range_end <= end  # a single key below the end: its successor is not above it
 
+    def end_after(self, key: bytes) -> bytes | None:
+        """Return the end of the range that covers `key`, which must exist; None if it has no end."""
+        return self._ends[bisect_right(self._starts, key) - 1]
+
 
 class Grants:
-    """The permissions of one user at one auth revision."""
+    """The permissions of one user."""
 
-    __slots__ = ("is_root", "_readable", "_writable")
+    __slots__ = ("is_root", "readable", "writable")
 
     def __init__(self, *, is_root: bool, permissions: Iterable[auth_pb2.Permission]) -> None:
         self.is_root = is_root
         known = list(permissions)
         # A permission of an unknown type can be stored, but allows nothing.
-        self._readable = Ranges(permission for permission in known if permission.permType in (READ, READ_WRITE))
-        self._writable = Ranges(permission for permission in known if permission.permType in (WRITE, READ_WRITE))
+        self.readable = Ranges(permission for permission in known if permission.permType in (READ, READ_WRITE))
+        self.writable = Ranges(permission for permission in known if permission.permType in (WRITE, READ_WRITE))
 
     def allow_read(self, key: bytes, range_end: bytes) -> bool:
-        return self.is_root or self._readable.cover(key, range_end)
+        return self.is_root or self.readable.cover(key, range_end)
 
     def allow_write(self, key: bytes, range_end: bytes) -> bool:
-        return self.is_root or self._writable.cover(key, range_end)
+        return self.is_root or self.writable.cover(key, range_end)

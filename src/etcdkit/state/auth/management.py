@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import base64
 import binascii
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from typing import Any
 
 from etcdkit.base.errors import (
@@ -107,7 +107,7 @@ class AuthManagement:
         if not _is_range(wanted.key, wanted.range_end):
             raise InvalidAuthMgmt
         role = self._records.get_role(request.name)
-        place = bisect_left([known.key for known in role.keyPermission], wanted.key)
+        place = bisect_left(role.keyPermission, wanted.key, key=_key_of)
         # Upstream compares only the first permission with this key. If its range end differs, the new one is added
         # beside it.
         found = role.keyPermission[place] if place < len(role.keyPermission) else None
@@ -115,8 +115,7 @@ class AuthManagement:
             found.permType = wanted.permType
         else:
             granted = auth_pb2.Permission(permType=wanted.permType, key=wanted.key, range_end=wanted.range_end)
-            permissions = sorted([*role.keyPermission, granted], key=lambda permission: permission.key)
-            role = auth_pb2.Role(name=role.name, keyPermission=permissions)
+            role.keyPermission.insert(bisect_right(role.keyPermission, wanted.key, key=_key_of), granted)
         self._records.put_role(role)
 
     def revoke_permission(self, request: Any) -> None:
@@ -126,6 +125,10 @@ class AuthManagement:
         if len(left) == len(role.keyPermission):
             raise PermissionNotGranted
         self._records.put_role(auth_pb2.Role(name=role.name, keyPermission=left))
+
+
+def _key_of(permission: auth_pb2.Permission) -> bytes:
+    return permission.key
 
 
 def _without_role(user: auth_pb2.User, role: bytes) -> auth_pb2.User:

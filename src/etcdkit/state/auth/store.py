@@ -8,7 +8,7 @@ Rules
     its token was checked. If that is an older one, the request is refused, because permissions may have changed.
   * The result of a check depends on the log alone: the same entry has the same result on every member. Tokens are in
     this member's memory only, and nothing that is written depends on them.
-  * The permissions of a user are computed once per auth revision, and cached.
+  * The permissions of a user are cached until that user, or one of its roles, changes.
 
 The rules are those of 3.5.33. 3.5.1 does not have the following ones, which matters if such a member is in the cluster:
   * nested transactions, and the lease and prev_kv of puts in transactions, are checked like those outside
@@ -36,7 +36,6 @@ from etcdkit.base.errors import (
     RootRoleNotExist,
     RootUserNotExist,
     UserEmpty,
-    UserNotFound,
 )
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb import auth_pb2, rpc_pb2
@@ -74,7 +73,8 @@ class AuthStore:
         self._passwords = CurrentPasswords(self._records, self.tokens)
         self.is_enabled = False
         self.revision = 0  # Invariant: as in the backend.
-        self._grants: dict[bytes, Grants] = {}  # of this revision, by user name
+        self._grants: dict[bytes, Grants] = {}  # by user name
+        self._roles: dict[bytes, frozenset[bytes]] = {}  # Invariant: of the same users.
         self._own_auth_info = NO_AUTH_INFO
         self.on_switch = on_switch or _do_nothing
         self.recover()
@@ -97,7 +97,16 @@ class AuthStore:
 
     def _forget(self) -> None:
         self._grants.clear()
+        self._roles.clear()
         self._own_auth_info = AuthInfo(ROOT, self.revision)
+
+    def _forget_user(self, name: bytes) -> None:
+        self._grants.pop(name, None)
+        self._roles.pop(name, None)
+
+    def _forget_role(self, role: bytes) -> None:
+        for name in [name for name, roles in self._roles.items() if role in roles]:
+            self._forget_user(name)
 
     @property
     def own_auth_info(self) -> AuthInfo | None:
@@ -108,15 +117,16 @@ class AuthStore:
 
     def check_read(self, auth_info: AuthInfo, key: bytes, range_end: bytes) -> None:
         """Raise UserEmpty, AuthOldRevision or PermissionDenied."""
-        if self.is_enabled and not self._grants_of(auth_info).allow_read(key, range_end):
+        if self.is_enabled and not self.grants_of(auth_info).allow_read(key, range_end):
             raise PermissionDenied
 
     def check_write(self, auth_info: AuthInfo, key: bytes, range_end: bytes) -> None:
         """Raise as `check_read`."""
-        if self.is_enabled and not self._grants_of(auth_info).allow_write(key, range_end):
+        if self.is_enabled and not self.grants_of(auth_info).allow_write(key, range_end):
             raise PermissionDenied
 
-    def _grants_of(self, auth_info: AuthInfo) -> Grants:
+    def grants_of(self, auth_info: AuthInfo) -> Grants:
+        """Return the caller's permissions. Raise as `check_read`."""
         if auth_info.revision == 0:
             raise UserEmpty
         if auth_info.revision < self.revision:
@@ -132,6 +142,7 @@ class AuthStore:
             raise PermissionDenied
         roles = [self._records.find_role(name) for name in user.roles]
         permissions = [permission for role in roles if role is not None for permission in role.keyPermission]
+        self._roles[username] = frozenset(user.roles)
         return Grants(is_root=ROOT in user.roles, permissions=permissions)
 
     def check_admin(self, auth_info: AuthInfo) -> None:
@@ -140,10 +151,9 @@ class AuthStore:
             return
         if not auth_info.username:
             raise UserEmpty
-        user = self._records.find_user(auth_info.username)
-        if user is None:
-            raise UserNotFound
-        if ROOT not in user.roles:
+        grants = self._grants.get(auth_info.username)
+        is_root = ROOT in self._records.get_user(auth_info.username).roles if grants is None else grants.is_root
+        if not is_root:
             raise PermissionDenied
 
     def is_admin(self, auth_info: AuthInfo) -> bool:
@@ -227,25 +237,31 @@ class AuthStore:
         elif kind == kinds.AUTH_USER_DELETE:
             self._refuse_while_enabled(request.name == ROOT)
             management.delete_user(request.name)
+            self._forget_user(request.name)
             self._passwords.remove(request.name)
         elif kind == kinds.AUTH_USER_CHANGE_PASSWORD:
             management.change_password(request)
             self._passwords.remove(request.name)
             self._passwords.add(request.name, self.revision + 1)
         elif kind == kinds.AUTH_USER_GRANT_ROLE:
+            self._forget_user(request.user)
             return management.grant_role(request.user, request.role)
         elif kind == kinds.AUTH_USER_REVOKE_ROLE:
             self._refuse_while_enabled(request.name == ROOT and request.role == ROOT)
             management.revoke_role(request.name, request.role)
+            self._forget_user(request.name)
         elif kind == kinds.AUTH_ROLE_ADD:
             management.add_role(request.name)
         elif kind == kinds.AUTH_ROLE_DELETE:
             self._refuse_while_enabled(request.role == ROOT)
             management.delete_role(request.role)
+            self._forget_role(request.role)
         elif kind == kinds.AUTH_ROLE_GRANT_PERMISSION:
             management.grant_permission(request)
+            self._forget_role(request.name)
         elif kind == kinds.AUTH_ROLE_REVOKE_PERMISSION:
             management.revoke_permission(request)
+            self._forget_role(request.role)
         else:
             raise InvariantError(f"a request of kind {kind} is none about authentication")
         return True
@@ -257,7 +273,7 @@ class AuthStore:
     def _count_change(self) -> None:
         self.revision += 1
         self._records.put_revision(self.revision)
-        self._forget()
+        self._own_auth_info = AuthInfo(ROOT, self.revision)
 
     def _authenticate(self, request: Any, index: int) -> bytes:
         """Create a token. The proposing member has already checked the password."""

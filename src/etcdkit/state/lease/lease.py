@@ -6,18 +6,23 @@ key: lease id, u64 big-endian    value: leasepb.Lease{ID, TTL, RemainingTTL}
 from __future__ import annotations
 
 import math
+from itertools import islice
 from typing import Final
+
+from sortedcontainers import SortedList
 
 from etcdkit.pb import lease_pb2
 
 # The deadline of a lease on a follower: only the leader's clock decides when leases expire.
 NEVER: Final = math.inf
+# More keys are kept sorted: a permission check can then skip those of one grant, and no large set has to be resized.
+FEW_KEYS: Final = 32
 
 
 class Lease:
     """`keys` are deleted if no client renews the lease for `ttl` seconds."""
 
-    __slots__ = ("lease_id", "ttl", "remaining_ttl", "deadline", "checkpoint_at", "keys", "key_min", "key_max")
+    __slots__ = ("lease_id", "ttl", "remaining_ttl", "deadline", "checkpoint_at", "keys")
 
     def __init__(self, lease_id: int, ttl: int, remaining_ttl: int = 0) -> None:
         self.lease_id = lease_id
@@ -25,25 +30,21 @@ class Lease:
         self.remaining_ttl = remaining_ttl  # As of the last checkpoint; 0: none since the lease was last renewed.
         self.deadline = NEVER  # By the clock of this member; leader only.
         self.checkpoint_at = NEVER  # When its next checkpoint is due; leader only.
-        self.keys: set[bytes] = set()
-        # Invariant: key_min <= key <= key_max for all `keys`. Detaching a key does not narrow them.
-        self.key_min = self.key_max = b""
+        self.keys: set[bytes] | SortedList = set()  # Invariant: a set has at most FEW_KEYS; no key occurs twice.
+
+    def set_keys(self, keys: list[bytes]) -> None:
+        self.keys = set(keys) if len(keys) <= FEW_KEYS else SortedList(keys)
 
     def attach(self, key: bytes) -> None:
-        if not self.keys:
-            self.key_min = self.key_max = key
-        elif key > self.key_max:
-            self.key_max = key
-        elif key < self.key_min:
-            self.key_min = key
-        self.keys.add(key)
+        if key not in self.keys:
+            self.keys.add(key)
+            if isinstance(self.keys, set) and len(self.keys) > FEW_KEYS:
+                self.keys = SortedList(self.keys)
 
-    def narrow_bounds(self) -> None:
-        """Make `key_min` and `key_max` exact. That may look at all keys."""
-        if self.key_min not in self.keys:
-            self.key_min = min(self.keys, default=b"")
-        if self.key_max not in self.keys:
-            self.key_max = max(self.keys, default=b"")
+    def keys_from(self, start: bytes) -> list[bytes]:
+        """Return the first few keys from `start` on, in order. The lease must have more than FEW_KEYS."""
+        assert isinstance(self.keys, SortedList)
+        return list(islice(self.keys.irange(start), FEW_KEYS))
 
     @property
     def effective_ttl(self) -> int:

@@ -16,6 +16,7 @@ Upstream: lease/lessor.go.
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from heapq import heappop, heappush
 from typing import Final, Protocol
@@ -108,8 +109,12 @@ class Lessor:
     def bind(self, store: LeasedKeys) -> None:
         """Set the store whose keys are attached to the leases. It must be restored already."""
         self._store = store
+        attached: defaultdict[int, list[bytes]] = defaultdict(list)
         for lease_id, key in store.lease_attachments():
-            self.attach(lease_id, key)
+            attached[lease_id].append(key)
+        for lease_id, keys in attached.items():
+            if lease_id in self._leases:  # as in `attach`
+                self._leases[lease_id].set_keys(keys)
 
     def recover(self, backend: BucketStore) -> None:
         """Read all leases of `backend`. Call `bind` for their keys, once the store is restored from it."""
@@ -328,11 +333,8 @@ class Lessor:
         lease = self._leases.get(lease_id)
         return sorted(lease.keys) if lease is not None else []
 
-    def attachments(self) -> Iterator[tuple[int, bytes]]:
-        """Yield (lease id, key) of all attached keys, in no order."""
-        for lease in self._leases.values():
-            for key in lease.keys:
-                yield lease.lease_id, key
+    def __iter__(self) -> Iterator[Lease]:
+        return iter(self._leases.values())
 
     def __len__(self) -> int:
         return len(self._leases)

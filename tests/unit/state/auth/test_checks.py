@@ -8,12 +8,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from sortedcontainers import SortedList
 
-from etcdkit.base.errors import EtcdError, PermissionDenied, UserEmpty
+from etcdkit.base.errors import AuthOldRevision, EtcdError, PermissionDenied, UserEmpty
 from etcdkit.client.rpc.request import operation
 from etcdkit.pb import rpc_pb2 as pb
 from etcdkit.pb.auth_pb2 import Permission, Role, User
 from etcdkit.state.auth.records import AuthRecords
+from etcdkit.state.auth.store import AuthStore
 from etcdkit.state.mvcc.txn_plan import read_request
 from etcdkit.state.request import proposal as kinds
 from etcdkit.state.request.auth_info import NO_AUTH_INFO, AuthInfo
@@ -161,21 +163,90 @@ def test_a_lease_is_refused_exactly_if_one_of_its_keys_is(machine):
             machine.lessor.attach(1, dice.choice(allowed + forbidden))
 
 
-def test_the_keys_of_a_lease_are_not_visited_if_one_grant_covers_them(machine):
-    class Unvisited(set):
-        def __iter__(self):
-            raise AssertionError("the check visits all keys")
+def test_a_large_lease_is_refused_exactly_if_one_of_its_keys_is(machine):
+    grant_ranges(machine, (b"b", b"d"), (b"f", b""), (b"h", b"i"), (b"x", b"\0"))
+    revoke = pb.LeaseRevokeRequest(ID=1)
+    machine.lessor.attach(1, b"f")
+    for number in range(150):
+        machine.lessor.attach(1, b"%c%d" % (b"chx"[number % 3], number))
+        for forbidden in (b"\0", b"a", b"d", b"f\0", b"i", b"w\xff"):
+            assert not refused(machine, kinds.LEASE_REVOKE, revoke)
+            machine.lessor.attach(1, forbidden)
+            machine.lessor.attach(1, forbidden)
+            assert refused(machine, kinds.LEASE_REVOKE, revoke)
+            machine.lessor.detach(1, forbidden)
 
-    grant_ranges(machine, (b"b", b"d"))
-    put = pb.PutRequest(key=b"c", lease=1)
-    for key in (b"a", b"c", b"z"):
-        machine.lessor.attach(1, key)
-    for key in (b"a", b"z"):
-        machine.lessor.detach(1, key)
-    assert not refused(machine, kinds.PUT, put)  # this one finds that the foreign keys have gone
-    lease = machine.lessor.find(1)
-    lease.keys = Unvisited(lease.keys)
-    machine.lessor.detach(1, b"b")
-    machine.lessor.attach(1, b"c2")
 
-    assert not refused(machine, kinds.PUT, put)
+@pytest.mark.parametrize(("folders", "is_refused"), [(b"b", False), (b"bdf", False), (b"bdz", True)])
+def test_a_check_visits_a_few_keys_of_a_lease_for_each_grant(machine, folders, is_refused):
+    visited = []
+
+    class Counting(SortedList):
+        def irange(self, *bounds):
+            for key in super().irange(*bounds):
+                visited.append(key)
+                yield key
+
+        __iter__ = irange
+
+    grant_ranges(machine, (b"b", b"c"), (b"d", b"e"), (b"f", b"g"))
+    machine.lessor.find(1).keys = Counting(b"%c%d" % (folder, number) for folder in folders for number in range(1000))
+
+    assert refused(machine, kinds.PUT, pb.PutRequest(key=b"b", lease=1)) == is_refused
+    assert 0 < len(visited) < 50 * len(folders)
+
+
+def test_a_change_of_others_keeps_the_permissions_of_a_user(machine):
+    auth, root = machine.applier.auth, AuthInfo(b"root", 5)
+    grants = auth.grants_of(USER)
+    auth.apply(kinds.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=b"new"), root)
+    auth.apply(kinds.AUTH_USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest(user=b"root", role=b"new"), root)
+    auth.apply(kinds.AUTH_ROLE_DELETE, pb.AuthRoleDeleteRequest(role=b"new"), root)
+    machine.backend.end_batch()
+
+    assert auth.grants_of(AuthInfo(b"u", auth.revision)) is grants
+    with pytest.raises(AuthOldRevision):
+        auth.grants_of(USER)
+
+
+def random_change(dice):
+    user, role, key = dice.choice([b"u", b"v"]), dice.choice([b"r", b"s", b"root"]), dice.choice([b"b", b"w"])
+    permission = Permission(key=key, permType=dice.randrange(3))
+    additions = [
+        (kinds.AUTH_USER_ADD, pb.AuthUserAddRequest(name=user)),
+        (kinds.AUTH_USER_GRANT_ROLE, pb.AuthUserGrantRoleRequest(user=user, role=role)),
+        (kinds.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name=role)),
+        (kinds.AUTH_ROLE_GRANT_PERMISSION, pb.AuthRoleGrantPermissionRequest(name=role, perm=permission)),
+    ]
+    removals = [
+        (kinds.AUTH_USER_DELETE, pb.AuthUserDeleteRequest(name=user)),
+        (kinds.AUTH_USER_REVOKE_ROLE, pb.AuthUserRevokeRoleRequest(name=user, role=role)),
+        (kinds.AUTH_ROLE_DELETE, pb.AuthRoleDeleteRequest(role=role)),
+        (kinds.AUTH_ROLE_REVOKE_PERMISSION, pb.AuthRoleRevokePermissionRequest(role=role, key=key)),
+    ]
+    return dice.choice(2 * additions + removals)
+
+
+def error_of(function, *arguments):
+    try:
+        function(*arguments)
+    except EtcdError as error:
+        return type(error)
+    return None
+
+
+def decisions(auth):
+    for name in (b"u", b"v"):
+        user = AuthInfo(name, auth.revision)
+        yield error_of(auth.check_admin, user)
+        for key in (b"b", b"w"):
+            yield error_of(auth.check_read, user, key, b""), error_of(auth.check_write, user, key, b"")
+
+
+def test_cached_permissions_equal_those_of_a_restarted_member(machine):
+    auth, dice = machine.applier.auth, random.Random(1)
+    for _ in range(1500):
+        error_of(auth.apply, *random_change(dice), auth.own_auth_info)
+        machine.backend.end_batch()
+
+        assert list(decisions(auth)) == list(decisions(AuthStore(machine.backend)))

@@ -279,3 +279,18 @@ def test_checkpoint_of_a_lease_that_is_gone(member: Member) -> None:
     request = rpc_pb2.LeaseCheckpointRequest(checkpoints=[rpc_pb2.LeaseCheckpoint(ID=1, remaining_TTL=400)])
     with pytest.raises(LeaseNotFound):
         member.lessor.apply_checkpoint(request)
+
+
+def test_a_large_lease_has_its_keys_in_order_after_a_restart(member):
+    keys = [b"%03d" % number for number in range(100)]
+    member.grant(1, 10)
+    for key in reversed(keys * 2):
+        member.store.put(key, b"", 1)
+    assert list(member.lessor.find(1).keys) == keys
+
+    member.restart()
+    member.store.put(keys.pop(50), b"")
+
+    assert list(member.lessor.find(1).keys) == keys
+    run_steps(member.lessor.revoke_steps(1))
+    assert member.store.keys_total == 1
