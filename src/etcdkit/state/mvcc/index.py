@@ -208,19 +208,25 @@ class Index:
         """Return how many keys a walk over [start, end) has to look at."""
         return self.order.count(start, end)
 
-    def walk(self, start: bytes, end: bytes | None, step: int = WALK_KEYS, step_max: int = 0) -> Iterator[list[bytes]]:
+    def walk(
+        self, start: bytes, end: bytes | None, step: int = WALK_KEYS, step_max: int = 0, revision: int = 0
+    ) -> Iterator[list[bytes]]:
         """Yield the known keys of [start, end), dead ones too, in pieces. Keys may come and go between pieces.
 
-        The pieces have `step` keys. With a larger `step_max`, they double up to that size.
+        The pieces have `step` keys. With a larger `step_max`, they double up to that size. With a `revision`, keys that
+        do not exist at that revision may be left out.
         """
-        keys = self.order.between(start, end, step)
-        while keys:
-            yield keys
+        while True:
+            if revision and len(self.dead) and self.bound_of(revision) is None:
+                start = self.order.skip(self.dead, start, end)
+            keys = self.order.between(start, end, step)
+            if keys:
+                yield keys
             if len(keys) < step:
                 return
             if step < step_max:
                 step = min(2 * step, step_max)
-            keys = self.order.after(keys[-1], end, step)
+            start = keys[-1] + b"\0"
 
     # -- compaction
 

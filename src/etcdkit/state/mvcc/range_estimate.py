@@ -24,6 +24,8 @@ def estimate_response_bytes(view: ReadView, request: RangeRequest) -> int:
     if request.count_only:
         return 0
     count = estimate_walked_keys(view, request)
+    if request.range_end:  # deleted keys are not in the response
+        count = min(count, view.keyspace.index.count(request.key, end_of(request.range_end)))
     if request.limit > 0:
         count = min(count, request.limit)
     for key in next(view.walk_keys(request.key, request.range_end, view.revision, SAMPLED_KEYS), []):

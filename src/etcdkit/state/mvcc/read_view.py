@@ -191,7 +191,7 @@ class ReadView:
         """Yield the keys that a range may have at `revision`, in pieces as `Index.walk` does."""
         index = self.keyspace.index
         if range_end:
-            for keys in index.walk(key, end_of(range_end), step, step_max):
+            for keys in index.walk(key, end_of(range_end), step, step_max, revision):
                 self.keyspace.check_not_compacted(revision)
                 self.spend(len(keys), 0)
                 yield keys

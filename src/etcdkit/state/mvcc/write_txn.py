@@ -28,7 +28,7 @@ from etcdkit.pb.rpc_pb2 import DeleteRangeRequest, PutRequest
 from etcdkit.state.mvcc.answer import Content, Steps, pack
 from etcdkit.state.mvcc.attachments import LeaseAttachments
 from etcdkit.state.mvcc.change import Change, changes_of
-from etcdkit.state.mvcc.index import shard_of
+from etcdkit.state.mvcc.index import NEWEST, shard_of
 from etcdkit.state.mvcc.key_history import PUT, TOMBSTONE, disk_key, pack_record
 from etcdkit.state.mvcc.key_value import add_kvs, delete_event, encode_key_value, encode_tombstone, field_prefix
 from etcdkit.state.mvcc.keyspace import Keyspace
@@ -167,7 +167,7 @@ class SlicedWriteTxn(WriteTxn):
         index = self.keyspace.index
         count = 0
         previous: list[bytes] = []
-        for keys in index.walk(request.key, end_of(request.range_end), self.slice_kvs):
+        for keys in index.walk(request.key, end_of(request.range_end), self.slice_kvs, revision=NEWEST):
             records = index.find_records(keys, self.revision) if request.prev_kv else []
             count += self.delete(keys)
             if records:

@@ -38,10 +38,6 @@ def test_limit_cuts() -> None:
     assert made_of(b"a", b"b", b"c").between(b"a", None, 2) == [b"a", b"b"]
 
 
-def test_after_goes_on_behind_a_key() -> None:
-    assert made_of(b"a", b"a\0", b"b").after(b"a", None, 10) == [b"a\0", b"b"]
-
-
 def test_count_needs_no_walk() -> None:
     order = made_of(b"a", b"b", b"c", b"d")
 

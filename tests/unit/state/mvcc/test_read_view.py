@@ -70,13 +70,13 @@ def test_a_limit_counts_only_the_keys_between_the_deleted_ones(tmp_path, is_old)
 def test_a_read_with_a_limit_passes_deleted_keys_in_growing_steps(tmp_path):
     with open_store(tmp_path) as store:
         fill_queue(store)
-        view = store.open_view(256)
+        view, other = store.open_view(256), store.open_view(2048)
+        store.put(b"later", b"")  # at the newest revision, deleted keys are skipped
         pieces = view.walk_keys(b"0", b"1", view.revision, 2, 256)
         assert list(map(len, pieces)) == [2, 4, 8, 16, 32, 64, 128, 256, 256, 234]
 
-        view = store.open_view(2048)
-        view.range(RangeRequest(key=b"0", range_end=b"1", limit=1, keys_only=True))
-        assert view._work == 510  # the step that has the second key ends there
+        other.range(RangeRequest(key=b"0", range_end=b"1", limit=1, keys_only=True))
+        assert other._work == 510  # the step that has the second key ends there
 
 
 @pytest.mark.parametrize(
