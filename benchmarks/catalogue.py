@@ -14,6 +14,7 @@ from benchmarks.failover import FAULTS, Failover
 from benchmarks.fleet import Fleet, KeepAlives
 from benchmarks.full_size.objects import SCALES
 from benchmarks.full_size.scenario import KubernetesStore
+from benchmarks.growth import GROWTH
 from benchmarks.large import LargeStore
 from benchmarks.pauses import LoopPauses
 from benchmarks.python_clients import PythonCalls
@@ -280,6 +281,7 @@ SCENARIOS: Final[tuple[Scenario, ...]] = (
 
 # Only on request, such as `--only large`, `--only pauses` or `--only full`: a round takes some minutes.
 ON_REQUEST: Final[tuple[Scenario, ...]] = (
+    *GROWTH,
     LargeStore(),
     LoopPauses(millions=1, target_ms=20.0),
     LoopPauses(millions=5, target_ms=50.0),

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from benchmarks.capacity import FACTOR_MIN, Capacity, measure_capacity
 from benchmarks.catalogue import FAILOVER, REAL
 from benchmarks.full_size.scenario import KubernetesStore
+from benchmarks.growth import Growth
 from benchmarks.machine import read_cpu_ticks
 from benchmarks.member import Contender, choose_contenders
 from benchmarks.pauses import LoopPauses
@@ -140,7 +141,7 @@ def _run_rounds(
 
 
 def _contenders_of(scenario: Scenario) -> list[Contender]:
-    if isinstance(scenario, LoopPauses):  # etcd has no event loop
+    if isinstance(scenario, LoopPauses | Growth):  # they look for long turns, and etcd has no event loop
         return [Contender.OURS]
     if isinstance(scenario, PythonCalls):  # those rows compare two client libraries, not servers
         return [Contender.OURS, Contender.ETCD]
